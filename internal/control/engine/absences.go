@@ -11,8 +11,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// Absent is the producers of a topic, or the consumers of a subscription, of which some did not reconnect after a move.
-// With Silent, it is one client that is connected, but whose messages no longer flow.
+// Absent is a group of clients of which some did not reconnect after a move: the producers of a topic, or the
+// consumers of a subscription. With Silent, the clients are connected, but their messages no longer flow.
 type Absent struct {
 	Topic        string `json:"topic"`
 	Subscription string `json:"subscription,omitempty"` // "" = producers
@@ -153,7 +153,7 @@ func (list Absences) After(r *Record) Absences {
 		}
 		for i := range list {
 			switch a := &list[i]; {
-			case a.Silent && a.Subscription == "": // a remedy's neighbors stay on its source
+			case a.Silent && a.Subscription == "": // other topics' producers, which stay on the source
 				a.Broker = cmp.Or(a.Broker, out.Decision.Source)
 			case a.Bundle == out.Decision.Bundle && out.Owner != "":
 				a.Broker = out.Owner
@@ -170,7 +170,7 @@ func (list Absences) index(a Absent) int {
 	return slices.IndexFunc(list, func(x Absence) bool { return x.same(a) })
 }
 
-// byBroker returns when each broker's latest absence began, in Unix ms. Silent clients count for no broker.
+// byBroker returns when each broker's latest absence began, in Unix ms. It ignores silent clients.
 func (list Absences) byBroker() map[string]int64 {
 	if len(list) == 0 {
 		return nil
@@ -184,7 +184,8 @@ func (list Absences) byBroker() map[string]int64 {
 	return since
 }
 
-// recount has the absent clients counted again when that is due. Cycles wait for the queue, so it is not part of one.
+// recount requests a new count of the absent clients when one is due. It is separate from the cycles, because those
+// wait for the queue.
 func (e *Engine) recount() {
 	list := e.state.Absent
 	if len(list) == 0 || e.o.Mode != Govern || e.local.Counting {
@@ -199,7 +200,7 @@ func (e *Engine) recount() {
 	}
 }
 
-// recounted records what has changed.
+// recounted records the absences that a new count has changed.
 func (e *Engine) recounted(x Recounted) {
 	if e.local.Counting = false; e.stopped {
 		return
@@ -207,7 +208,7 @@ func (e *Engine) recounted(x Recounted) {
 	var changed Absences
 	for _, a := range e.state.Absent {
 		if !slices.Contains(x.Asked, a.Absent) {
-			continue // a move has ended since
+			continue // the entry is newer than the request
 		}
 		was := a
 		if i := slices.IndexFunc(x.Absent, a.same); i < 0 {

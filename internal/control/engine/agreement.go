@@ -14,8 +14,8 @@ import (
 // agreementWindow is how long an observation counts in the agreement.
 const agreementWindow = 24 * time.Hour
 
-// observe compares what the cluster's own balancer did with the plan on the same data, and tells the strategy of its
-// moves, which count as unloads of the cluster, whoever made them.
+// observe compares the moves of Pulsar's own balancer with the plan for the same data. It also reports them to the
+// strategy, which must know of recent unloads whoever made them.
 func (e *Engine) observe(p *planning, look *cluster.Look) {
 	if e.o.Explain == nil {
 		return
@@ -38,11 +38,11 @@ func (e *Engine) observe(p *planning, look *cluster.Look) {
 	p.Agreement = &score
 }
 
-// Explaining is an Explainer for any load manager: the moves are compared with what it plans to leave which broker.
-// Where it goes is not compared: Modular and Simple clusters choose that when a bundle is looked up, and by chance.
+// Explaining is an Explainer for any load manager. It compares only which bundles leave which brokers. Destinations
+// are ignored, because Modular and Simple clusters choose them at lookup time, and at random.
 type Explaining struct{ Manager balance.Manager }
 
-// Explain implements Explainer. What a manager remembers may make it wait; so it is also asked without its memory.
+// Explain implements Explainer. A strategy's state can make it wait, so it also plans once from an empty state.
 func (x Explaining) Explain(snap *balance.Snapshot, state balance.State,
 	moves []extensible.Move) extensible.Observation {
 	trace := &plan.Trace{}

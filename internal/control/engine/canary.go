@@ -17,8 +17,8 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A broker that serves no clients may be one that they cannot reach. It receives one small bundle with clients, the
-// canary, before any other.
+// A broker that serves no clients may be one that they cannot reach. Before it receives any other bundle with clients,
+// it therefore receives one small one, the canary. The others wait in the queue until clients have connected to it.
 
 // CanaryState says whether clients are known to reach a broker.
 type CanaryState string
@@ -30,7 +30,7 @@ const (
 	CanaryFailed  CanaryState = "failed" // it is on probation
 )
 
-// Arrival is the last move after which clients connected to a broker.
+// Arrival is the last move after which clients connected to a broker. It proves that they can reach the broker.
 type Arrival struct {
 	Namespace string `json:"namespace"`
 	At        int64  `json:"at"` // Unix ms
@@ -39,23 +39,23 @@ type Arrival struct {
 }
 
 const (
-	// arrivalLife is how long an arrival vouches for a broker. By then its own statistics show the clients.
+	// arrivalLife is how long an arrival counts as proof. By then the broker's own statistics show the clients.
 	arrivalLife = 3 * time.Minute
 	// usualWait is how long after an unload the first clients must have arrived. Pulsar's clients double their backoff
 	// and retry after about 25s and 51s, so a bundle that returns now is in time for the first of these.
 	usualWait = 21 * time.Second
-	// reliefWait replaces it on an overloaded source, where the order to reconnect queues behind the clients' data.
+	// reliefWait replaces it on an overloaded source, where the request to reconnect queues behind the clients' data.
 	reliefWait = 30 * time.Second
 )
 
-// The numbers that a move's reason gains when it begins.
+// A move's ClientCheck travels to the mover, and into the decision log, as these numbers in the decision's reason.
 const (
 	canaryNumber = "canary"
 	waitNumber   = "clientWait" // ms
 	hurryNumber  = "hurried"
 )
 
-// topicsNumber is in the reason of a canary that was ordered. It has one topic a line.
+// topicsNumber marks a manual move as a canary; see AsCanary. Its text has one topic per line.
 const topicsNumber = "canaryTopics"
 
 // AsCanary returns the reason for a manual move that is to be checked as a canary, whatever is known of its
@@ -65,7 +65,7 @@ func AsCanary(why plan.Reason, topics []string) plan.Reason {
 	return why
 }
 
-// ClientCheck says when a move's bundle goes back because its clients do not arrive.
+// ClientCheck tells the mover when to return a bundle to its source because its clients do not reach the destination.
 type ClientCheck struct {
 	// Wait is how long after the unload some must have arrived; 0 = the bundle stays either way.
 	Wait time.Duration
@@ -153,7 +153,7 @@ func (o *Outcome) needsAnotherCheck() bool {
 	return o.Unverified && o.Arrived == 0 && o.Owner == o.Decision.Destination && ClientCheckOf(o.Decision).Canary
 }
 
-// noteArrival takes in an outcome at a time in Unix ms.
+// noteArrival updates Arrivals from an outcome at a time in Unix ms.
 func (s *State) noteArrival(out *Outcome, at int64) {
 	broker := cmp.Or(out.Decision.Destination, out.Owner)
 	arrival := s.Arrivals[broker]
@@ -171,8 +171,8 @@ func (s *State) noteArrival(out *Outcome, at int64) {
 	arrivals[broker], s.Arrivals = arrival, arrivals
 }
 
-// blindCanary reports whether a canary had no topic to count. An inherited one says nothing about that, because its
-// source's statistics may no longer list its topics.
+// blindCanary reports whether a canary moved without any topic whose clients could be counted. An inherited canary
+// never counts as such, because its source's statistics may no longer list its topics.
 func (o *Outcome) blindCanary() bool {
 	return o.Result == Done && len(o.Loads) == 0 && !o.Unverified && !o.Inherited && ClientCheckOf(o.Decision).Canary
 }
@@ -183,18 +183,18 @@ func (e *Engine) verifiable(broker string) bool {
 	return e.now.UnixMilli()-e.state.Arrivals[broker].Blind >= arrivalLife.Milliseconds()
 }
 
-// Canaries is what the latest observation says about the canaries of the queue.
+// Canaries is what the queue needs from the latest observation to send canaries first.
 type Canaries struct {
-	At      int64    `json:"at,omitempty"`      // Unix ms
-	Pending []string `json:"pending,omitempty"` // broker ids
-	Quiet   []string `json:"quiet,omitempty"`   // bundles queued for those that have clients, but no traffic
-	Large   []string `json:"large,omitempty"`   // bundles queued for those that must not be their canary
+	At      int64    `json:"at,omitempty"`      // Unix ms when it was computed
+	Pending []string `json:"pending,omitempty"` // brokers that clients are not known to reach
+	Quiet   []string `json:"quiet,omitempty"`   // bundles queued for those brokers, with clients but no traffic
+	Large   []string `json:"large,omitempty"`   // bundles queued for those brokers, too large to be the canary
 
-	// Tried has, by broker id, the canaries that have ended without a verdict.
+	// Tried has, by broker id, the canaries that ended inconclusively: at most canaryTries bundles each.
 	Tried map[string][]string `json:"tried,omitempty"`
 }
 
-// trackCanaries takes in an observation, after its cycle has been planned.
+// trackCanaries updates Local.Canaries from an observation, after its cycle has been planned.
 func (e *Engine) trackCanaries(snap *balance.Snapshot) {
 	c := Canaries{At: e.now.UnixMilli(), Pending: e.state.untried(snap), Tried: e.local.Canaries.Tried}
 	maps.DeleteFunc(c.Tried, func(id string, _ []string) bool {
@@ -214,7 +214,8 @@ func (e *Engine) trackCanaries(snap *balance.Snapshot) {
 	e.local.Canaries = c
 }
 
-// noteCanary takes in an outcome. After a canary without a verdict, the next cycle chooses another one soon.
+// noteCanary remembers a canary that ended inconclusively, so that the next cycle chooses another bundle. That cycle
+// comes early if large bundles are waiting.
 func (e *Engine) noteCanary(out Outcome) {
 	d, c := out.Decision, &e.local.Canaries
 	verdict := out.Arrived > 0 || out.Faulty != "" || out.blindCanary()
@@ -250,7 +251,7 @@ func (e *Engine) risksClients(d plan.Decision) bool {
 }
 
 // awaitsCanary reports whether a task must wait because another one is, or will be, its destination's canary. A large
-// bundle also waits for the cycle that adds a small one, unless it has a deadline or an operator's order.
+// bundle also waits for the cycle that adds a small one, unless it has a deadline or is a manual move.
 func (e *Engine) awaitsCanary(t Task) bool {
 	d := t.Decision
 	if !e.risksClients(d) {
@@ -289,7 +290,7 @@ func (e *Engine) withClientCheck(t Task) Task {
 	arrival := e.state.Arrivals[d.Destination]
 	proven := arrival.Namespace == namespace && now-arrival.At < arrivalLife.Milliseconds()
 	wait := max(usualWait, e.state.Namespaces[namespace].reconnectTime())
-	if !canary { // the last clients that came were slow, so these may be too
+	if !canary { // the clients of the last arrival may have been slow, and so may these
 		wait = max(wait, e.state.Namespaces[arrival.Namespace].reconnectTime())
 	}
 	switch {
@@ -320,7 +321,7 @@ const (
 	smallOfCluster, smallOfBroker = 0.02, 0.1
 	// Any other bundle can be a canary only if it is at most this many times as large as the smallest that can.
 	canarySlack = 2
-	// canaryTries is how many canaries of a broker may end without a verdict before no further one is added.
+	// canaryTries is how many canaries of a broker can end inconclusively before no further one is added.
 	canaryTries = 3
 	// canaryCandidates is how many bundles the guard is asked about.
 	canaryCandidates = 16
@@ -336,8 +337,8 @@ type canaryChoice struct {
 	taken    map[string]bool // bundles that are moving or about to
 }
 
-// chooseCanaries looks at the moves that are waiting to begin. It returns a move of a small bundle for each broker
-// that needs one, and the bundles that are too large to go first.
+// chooseCanaries examines the moves that are waiting to start. It returns a move of a small bundle for each
+// destination that needs one, and the bundles that are too large to go first.
 func (e *Engine) chooseCanaries(snap *balance.Snapshot, policies *policy.View, waiting []plan.Decision) (
 	added []plan.Decision, large []string) {
 	if len(waiting) == 0 {
@@ -359,7 +360,7 @@ func (e *Engine) chooseCanaries(snap *balance.Snapshot, policies *policy.View, w
 		moves := risks[broker]
 		least := c.size(slices.MaxFunc(moves, c.bySize))
 		for _, d := range moves {
-			if d.Group != d.Bundle { // that one moves last
+			if d.Group != d.Bundle { // a group's own bundle moves last, so it cannot be the canary
 				least = min(least, c.size(d))
 			}
 		}
@@ -410,7 +411,7 @@ func (c *canaryChoice) size(d plan.Decision) float64 {
 
 func (c *canaryChoice) bySize(a, b plan.Decision) int { return cmp.Compare(c.size(a), c.size(b)) }
 
-// find returns the best canary for a broker that the guard allows, with less than so many bytes/s.
+// find returns the best canary for a broker that the guard allows and whose traffic is under below, in bytes/s.
 func (c *canaryChoice) find(broker string, below float64) (plan.Decision, bool) {
 	rules, to := placement.New(c.snap, c.load.Scale, c.policies, c.drained()...), c.snap.BrokerIndex(broker)
 	resting := guard.Resting(c.snap, c.state.guard(), c.o.Limits)
@@ -434,8 +435,8 @@ func (c *canaryChoice) find(broker string, below float64) (plan.Decision, bool) 
 	return plan.Decision{}, false
 }
 
-// candidates returns the bundles whose owners have measured their clients, the best canary first. Among small ones,
-// that has a healthy owner, tests both producers and consumers, and has the fewest topics.
+// candidates returns the bundles whose owners have measured their clients, the best canary first. Among small bundles
+// it prefers a healthy owner, then one with both producers and consumers, then the fewest topics.
 func (c *canaryChoice) candidates(rules *placement.Rules, broker string, below float64) (bundles []int) {
 	closed, ranks := slices.Concat(c.drained(), failing(c.snap), c.state.untried(c.snap)), map[int][]float64{}
 	for owner := range c.snap.Brokers {
@@ -460,7 +461,7 @@ func (c *canaryChoice) candidates(rules *placement.Rules, broker string, below f
 	return bundles
 }
 
-// penalty ranks what it applies to after the rest.
+// penalty returns a sort key that places the entries to which it applies last.
 func penalty(applies bool) float64 {
 	if applies {
 		return 1

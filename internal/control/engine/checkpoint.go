@@ -16,18 +16,20 @@ const (
 	checkpointEvery = 10 * time.Minute
 )
 
-// Recorded is what the decision log last said about the cycles.
+// Recorded summarizes the cycle records so far, so that a cycle that repeats them need not be stored.
 type Recorded struct {
 	At         int64  `json:"at"`         // Unix ms of the last cycle record
-	Checkpoint int64  `json:"checkpoint"` // Unix ms of the last one with the state
+	Checkpoint int64  `json:"checkpoint"` // Unix ms of the last record with the state
 	Status     string `json:"status"`     // see status; "" = the next cycle is recorded
-	// Verdicts are those recorded under this status, with Unix ms, so that alternating between two is not news.
+	// Verdicts has the result of verdictOf for the recent cycles under this status, each with its last time in Unix ms.
+	// Alternating between two of them is therefore no change.
 	Verdicts map[string]int64 `json:"verdicts,omitempty"`
 	Model    edition          `json:"model,omitzero"` // of the load model in the last checkpoint
 }
 
-// record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat, or
-// for a reading of client impact, which no later cycle repeats.
+// record stores a cycle with a checkpoint if it starts a move or reports a change. To keep the log small, an unchanged
+// cycle is stored in brief, and only if a heartbeat or a checkpoint is due, or for a reading of client impact, which
+// no later cycle repeats.
 func (e *Engine) record(cy *Cycle) {
 	stored := cy.Plan
 	stored.Triggers = nil

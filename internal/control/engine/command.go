@@ -27,7 +27,7 @@ const (
 	CommandDiscard = "discard"
 	CommandDrain   = "drain"          // Args are DrainArgs
 	CommandUndrain = "undrain"        // likewise
-	CommandMove    = "move"           // moves, unloads and splits that an operator decided: Args are MoveArgs
+	CommandMove    = "move"           // manual moves, unloads and splits: Args are MoveArgs
 	CommandExpect  = "expect-brokers" // Args are ExpectArgs
 
 	CommandForgetLimit  = "forget-limit"  // Args are ForgetArgs
@@ -35,8 +35,8 @@ const (
 	CommandSplitSegment = "split-segment" // likewise
 )
 
-// CommandSwitchManager is in the decision log only: ballast manager switch carries it out itself. Its Args are a
-// ManagerSwitch.
+// CommandSwitchManager appears only in the decision log: ballast manager switch executes it without the leader. Its
+// Args are a ManagerSwitch.
 const CommandSwitchManager = "switch-manager"
 
 // Command is what an operator asks of the leader: JSON on topics.Commands under its id. The leader answers in the
@@ -48,7 +48,7 @@ type Command struct {
 	At      int64  `json:"at"`   // Unix ms by the sender's clock
 	By      string `json:"by,omitempty"`
 	Reason  string `json:"reason,omitempty"`
-	// ms for which the sender waits; later only what stops something is carried out
+	// Wait is how long the sender waits for the answer, in ms. After that the command is refused, unless Halts applies.
 	Wait int64           `json:"wait"`
 	For  int64           `json:"for,omitempty"`  // pause: ms until it ends by itself
 	Plan string          `json:"plan,omitempty"` // approve, discard: which plan
@@ -57,13 +57,13 @@ type Command struct {
 	Ack bool `json:"ack,omitempty"`
 }
 
-// DrainArgs say what is drained.
+// DrainArgs are the arguments of a drain or an undrain.
 type DrainArgs struct {
 	Broker string   `json:"broker"`
-	Also   []string `json:"also,omitempty"` // other brokers that receive nothing of it
+	Also   []string `json:"also,omitempty"` // other brokers that must not receive its bundles
 	// Prefer lists brokers that will not be drained soon, such as those that a rollout has restarted.
 	Prefer []string `json:"prefer,omitempty"`
-	// brokers that are drained after it: until then the rest of the cluster stays as it is
+	// More is how many brokers are drained after this one. Balancing stays deferred between the drains.
 	More int `json:"more,omitempty"`
 	// Owner identifies the automation that sends the command, for example a pod UID; "" is an operator. An owner never
 	// replaces an operator's drain, and ends only its own.
@@ -90,29 +90,29 @@ func With[T DrainArgs | ExpectArgs | ForgetArgs](k Command, args T) Command {
 	return k
 }
 
-// MoveArgs are what an operator decided. Each decision says where its bundle is now.
+// MoveArgs are the decisions of a manual operation. The Source of each is its bundle's current owner.
 type MoveArgs struct {
 	Decisions []plan.Decision `json:"decisions"`
 }
 
-// ManagerSwitch is what becomes of a cluster's load manager.
+// ManagerSwitch describes a change of the cluster's load manager.
 type ManagerSwitch struct {
 	From  []string `json:"from"`  // what the brokers run before: simple, modular
 	To    string   `json:"to"`    // simple or modular
 	Class string   `json:"class"` // the value of loadManagerClassName
 }
 
-// Halts says whether a command stops something. Such a one is carried out also when its sender does not wait for the
-// answer any more.
+// Halts reports whether a command stops something. Such a command is executed even if its sender is no longer waiting
+// for the answer.
 func Halts(what string) bool {
 	return what == CommandPause || what == CommandDiscard || what == CommandUndrain
 }
 
-// Answer is what became of a command.
+// Answer is the leader's reply to a command. One with neither Done nor Begun is a refusal.
 type Answer struct {
-	Done     bool   `json:"done"`
-	Begun    bool   `json:"begun,omitempty"`    // it is being done; another answer comes
-	Text     string `json:"text"`               // what was done, or why nothing
+	Done     bool   `json:"done"`               // the command was accepted; its moves may still be queued
+	Begun    bool   `json:"begun,omitempty"`    // an acknowledgment; the final answer follows
+	Text     string `json:"text"`               // what was done, or why it was refused
 	Expected int    `json:"expected,omitempty"` // the new expected broker count, if the command sets it
 
 	// Overload is set if a drain was refused because it would overload this broker.
@@ -122,7 +122,7 @@ type Answer struct {
 // CommandVersion is the version of the commands' schema.
 const CommandVersion = 1
 
-// NewCommand makes a command with an id of its own.
+// NewCommand returns a command with a random id. It is for senders: the engine's own steps use no such randomness.
 func NewCommand(what, by string, at time.Time, wait time.Duration) Command {
 	var id [6]byte
 	_, _ = rand.Read(id[:]) // it never fails
@@ -130,7 +130,7 @@ func NewCommand(what, by string, at time.Time, wait time.Duration) Command {
 		Wait: wait.Milliseconds()}
 }
 
-// EncodeCommand writes a command, unless it is longer than a leader reads.
+// EncodeCommand encodes a command, and returns an error if it exceeds the size that a leader reads.
 func EncodeCommand(k Command) ([]byte, error) {
 	b, err := json.Marshal(k)
 	if err == nil && len(b) > maxCommand {
@@ -155,7 +155,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	return k, nil
 }
 
-// drain are the arguments of a drain or an undrain.
+// drain decodes the arguments of a drain or an undrain.
 func (k *Command) drain() (args DrainArgs, err error) {
 	if err := json.Unmarshal(k.Args, &args); err != nil {
 		return args, fmt.Errorf("%s: args are %q: %w", k.What, k.Args, err)
@@ -163,10 +163,10 @@ func (k *Command) drain() (args DrainArgs, err error) {
 	return args, nil
 }
 
-// OperatorStrategy is the strategy of a plan that an operator made.
+// OperatorStrategy is the Plan.Strategy of a manual operation.
 const OperatorStrategy = "operator"
 
-// asked obeys a command at once or, when it depends on what the cluster looks like, after the next look.
+// asked executes a command at once or, if it depends on the cluster's state, holds it for the next observation.
 func (e *Engine) asked(k Asked) {
 	if err := e.late(k); err != nil {
 		e.answer(k.Command, Answer{}, err)
@@ -187,7 +187,7 @@ func (e *Engine) asked(k Asked) {
 		a, err = e.expect(k.Command)
 	case CommandUndrain:
 		if e.drainIsWaiting() {
-			e.waiting = append(e.waiting, k) // it may be about the one that waits
+			e.waiting = append(e.waiting, k) // it may refer to the drain that is waiting
 			return
 		}
 		a, err = e.undrain(k.Command)
@@ -201,8 +201,8 @@ func (e *Engine) asked(k Asked) {
 	e.halt()
 }
 
-// late is why a command is refused whose sender does not wait for the answer any more, nil if it may be obeyed. What
-// stops something is never too late.
+// late returns an error if a command's sender may no longer be waiting for the answer. A command that stops something
+// never expires.
 func (e *Engine) late(k Asked) error {
 	wait := time.Duration(k.Wait) * time.Millisecond
 	switch {
@@ -215,10 +215,10 @@ func (e *Engine) late(k Asked) error {
 	return nil
 }
 
-// judge obeys a command that waited for a look.
+// judge executes or refuses a command that was waiting for an observation.
 func (e *Engine) judge(k Asked, x Looked) {
 	var a Answer
-	err := e.late(k) // the look may have taken its time
+	err := e.late(k) // it can have expired during the observation
 	frozen, snap := x.Look.Frozen, x.Look.Snapshot
 	backsOff := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits)
 	switch {
@@ -267,8 +267,8 @@ func (e *Engine) pause(k Command) (string, error) {
 	return "All moves are paused until " + until + "; manual operations (drain, move, unload, split) still run", nil
 }
 
-// resume ends a pause, and all that follows from moves that ended badly: the backoff, the probation of brokers, the
-// avoidance of namespaces and the wait for absent clients.
+// resume ends a pause and the consequences of failed moves: the backoff, the probation of brokers, the avoidance of
+// namespaces and the wait for absent clients.
 func (e *Engine) resume(k Command) (string, error) {
 	var ended []string
 	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
@@ -307,8 +307,8 @@ func (e *Engine) endPause() {
 	}
 }
 
-// move has carried out what an operator decided. Cool-downs and budgets are for what Ballast decides by itself; the
-// pace holds for everybody.
+// move queues the decisions of a manual operation as a cycle of their own. Cooldowns and budgets do not apply to them,
+// but the queue's concurrency and rate limits do.
 func (e *Engine) move(k Command, x Looked) (string, error) {
 	var args MoveArgs
 	if err := json.Unmarshal(k.Args, &args); err != nil {
@@ -344,7 +344,7 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 		e.allTheSame(), nil
 }
 
-// AllTheSame is said of an order that is carried out during a pause.
+// AllTheSame is added to the answer to a drain or a manual operation during a pause.
 const AllTheSame = "Balancing is paused; manual operations still run."
 
 func (e *Engine) allTheSame() string {
@@ -357,8 +357,9 @@ func (e *Engine) allTheSame() string {
 // ackAfter is how long a command waits for a fresh observation before its sender hears from the leader.
 const ackAfter = 750 * time.Millisecond
 
-// hurry answers the commands that have waited at least so long for an observation. A drain is checked again in
-// each cycle, so the last one will do. Moves need current ownership: they are acknowledged and keep waiting.
+// hurry replies to the commands that have been waiting for an observation for at least the given time. A drain can be
+// accepted on the previous observation, because every cycle checks it again. Moves need current ownership, so they are
+// only acknowledged and keep waiting.
 func (e *Engine) hurry(waited time.Duration) {
 	waiting := e.waiting
 	e.waiting = nil

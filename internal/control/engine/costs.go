@@ -17,7 +17,7 @@ const SlowLoad = 15 * time.Second
 
 const (
 	slowLoadMemory = 7 * 24 * time.Hour // unless a later move shows that it has become fast
-	maxCosts       = 512 << 10          // bytes of the account in a checkpoint
+	maxCosts       = 512 << 10          // bytes of State.Costs in a checkpoint
 	maxWarnings    = 3                  // of each kind in one decision
 )
 
@@ -27,7 +27,8 @@ type Load struct {
 	Millis int64  `json:"millis"`
 }
 
-// withCosts takes the findings of an observation into the account, and returns the observation with the whole account.
+// withCosts merges the move costs that an observation has found into State.Costs, and returns the observation with all
+// known costs.
 func (e *Engine) withCosts(look *cluster.Look) *cluster.Look {
 	if look == nil || len(e.state.Costs)+len(look.Snapshot.Costs) == 0 {
 		return look
@@ -43,7 +44,7 @@ func (e *Engine) withCosts(look *cluster.Look) *cluster.Look {
 	return &out
 }
 
-// CostsAfter returns the account after a record of the decision log.
+// CostsAfter returns the known move costs after a record of the decision log.
 func CostsAfter(costs balance.MoveCosts, r *Record) balance.MoveCosts {
 	switch {
 	case r.State != nil && r.State.Costs != nil:
@@ -125,8 +126,7 @@ func LastLoad(d plan.Decision) time.Duration {
 	return 0
 }
 
-// Warnings lists the warnings of decisions, except those that a reader has already been told. One about a namespace
-// appears once.
+// Warnings lists the warnings of decisions, except those already in told. A warning about a namespace appears once.
 func Warnings(decisions []plan.Decision, told []plan.LeftOut) (warnings []plan.LeftOut) {
 	wide := balance.MoveCost{Kind: balance.CostTransactions}.Reason().Code
 	type subject struct{ code, name string }
@@ -164,8 +164,8 @@ func DescribeCosts(costs []balance.MoveCost) (warnings []plan.Reason) {
 	return warnings
 }
 
-// boundedCosts returns as much of an account as a checkpoint has room for. It keeps transactions first and load times
-// second, because the other findings are checked again before a move.
+// boundedCosts returns as many costs as fit into a checkpoint. It keeps transactions first and load times second,
+// because the other findings are checked again before a move.
 func boundedCosts(costs balance.MoveCosts) balance.MoveCosts {
 	size := sized(costs)
 	if size <= maxCosts {

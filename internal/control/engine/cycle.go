@@ -19,25 +19,25 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
-// Cycle is one cycle from look to outcome.
+// Cycle is one round of planning: the observation, the plan, the guard's verdict and, later, the outcomes.
 type Cycle struct {
 	N        int64          `json:"cycle"`
-	At       int64          `json:"at"` // Unix ms: when the cluster was looked at
+	At       int64          `json:"at"` // Unix ms of the observation
 	Mode     Mode           `json:"mode"`
-	Missing  []string       `json:"missing,omitempty"` // registered brokers that were not heard
+	Missing  []string       `json:"missing,omitempty"` // registered brokers that have not reported
 	Frozen   []plan.Reason  `json:"frozen,omitempty"`  // why nothing was decided
 	Blind    []plan.Reason  `json:"blind,omitempty"`   // why the load data cannot be trusted
 	Plan     plan.Plan      `json:"plan"`
 	LeftOut  []plan.LeftOut `json:"leftOut,omitempty"`
 	Verdict  guard.Verdict  `json:"verdict"`
-	Outcomes []Outcome      `json:"outcomes,omitempty"`
-	Drains   []Drained      `json:"drains,omitempty"` // how far the standing drains are
-	Harm     *guard.Harm    `json:"harm,omitempty"`   // what clients see of the brokers
-	Pause    *Pause         `json:"pause,omitempty"`  // in force: nothing is done
-	Review   *Review        `json:"review,omitempty"` // the plan that waits for an operator
+	Outcomes []Outcome      `json:"outcomes,omitempty"` // grows as the decisions end; complete in Effects.Ended
+	Drains   []Drained      `json:"drains,omitempty"`   // the progress of the active drains
+	Harm     *guard.Harm    `json:"harm,omitempty"`     // client impact, from the brokers' metrics
+	Pause    *Pause         `json:"pause,omitempty"`    // the pause in force
+	Review   *Review        `json:"review,omitempty"`   // the plan that is awaiting approval
 
-	// Observed is what the cluster's own balancer did since the last cycle, each move with why, and Agreement how far it
-	// and the plans agreed over the last day (observe only).
+	// In observe mode, Observed explains the moves of Pulsar's own balancer since the last cycle, and Agreement says how
+	// far they matched Ballast's plans over the last day.
 	Observed  *extensible.Observation `json:"observed,omitempty"`
 	Agreement *extensible.Score       `json:"agreement,omitempty"`
 
@@ -51,18 +51,19 @@ type Cycle struct {
 	TopicsWanted splitplan.Request `json:"-"`
 }
 
-// NoLook is the outcome of a cycle that could not look at the cluster.
+// NoLook is the outcome of a cycle whose observation failed.
 var NoLook = plan.Code{ID: "NO_LOOK", Template: "cannot observe the cluster: {error}"}
 
-// A leader that cannot look at the cluster gives another process the turn after so many looks in a row, or when so much
-// time has passed since the first of them began: as long as a broker takes to ask after a silent connection
-// (keepAliveIntervalSeconds).
+// A leader that cannot observe the cluster steps down, so that another process can try. It does so after blindLooks
+// consecutive failures, or blindTime after the first of them began. blindTime is as long as a broker waits before it
+// probes an idle connection (keepAliveIntervalSeconds).
 const (
 	blindLooks = 3
 	blindTime  = 30 * time.Second
 )
 
-// looked takes in a look: it answers the commands that waited for one, and makes a cycle when that is due.
+// looked handles an observation: it answers the commands that were waiting for one, runs a cycle if one is due, and
+// updates what the queue knows about its brokers.
 func (e *Engine) looked(x Looked) {
 	e.looking = false
 	switch {
@@ -87,7 +88,7 @@ func (e *Engine) looked(x Looked) {
 	e.waiting = nil
 	for _, k := range waiting {
 		if k.Received.After(x.Began) {
-			e.waiting = append(e.waiting, k) // what it is about may have changed since the look began
+			e.waiting = append(e.waiting, k) // the observation may predate what the command refers to
 			continue
 		}
 		e.judge(k, x)
@@ -102,7 +103,8 @@ func (e *Engine) looked(x Looked) {
 	e.local.Ended = nil
 }
 
-// sawNothing ends a cycle that could not look at the cluster, and the leadership when this lasts.
+// sawNothing handles a failed observation. It answers the waiting commands, records a cycle without a plan, and steps
+// down if the failures persist.
 func (e *Engine) sawNothing(x Looked) {
 	e.hurry(0)
 	for _, k := range e.waiting {
@@ -126,21 +128,27 @@ func (e *Engine) sawNothing(x Looked) {
 	}
 }
 
-// planning is a cycle while it is planned: drains, the strategy and splits add their decisions one after the other.
+// planning is a cycle while it is being planned. The planners add their decisions to Plan one after the other.
+//
+// It has three views of the cluster. Cycle.Snapshot has the owners as observed. seen and snap are projections.
 type planning struct {
 	*Cycle
 	looked   Looked
-	policies *policy.View      // nil = the cluster has none
-	seen     *balance.Snapshot // by which the guard judges: what is under way is taken for done
-	snap     *balance.Snapshot // by which the next planner plans: so is what was planned before
-	trace    *plan.Trace
-	around   []guard.Refusal // what the strategy's plan was made around
-	late     []plan.Decision // see lateOutcomes
-	orphans  []plan.Decision // see planOrphans
-	closed   []string        // see freeRelief
+	policies *policy.View // nil = the cluster has none
+	// seen is what the guard checks against: the moves in flight and this cycle's orphans count as completed.
+	seen *balance.Snapshot
+	// snap is what the next planner plans on: the moves of drains, evacuations, rescues and remedies planned so far count
+	// as completed too.
+	snap    *balance.Snapshot
+	trace   *plan.Trace
+	around  []guard.Refusal // refusals that made the strategy plan again; see planAround
+	late    []plan.Decision // see lateOutcomes
+	orphans []plan.Decision // see planOrphans
+	closed  []string        // brokers that receive no relief in this cycle; see freeRelief
 }
 
-// cycle plans, and lines up what the guard lets through.
+// cycle plans one cycle, has the guard check the plan, and queues the allowed decisions. The planners add their
+// decisions in order of priority, and the guard spends its budgets in that order.
 func (e *Engine) cycle(x Looked) {
 	look := x.Look
 	p := &planning{looked: x, trace: new(plan.Trace), policies: PolicyView(look.Snapshot),
@@ -226,11 +234,12 @@ func (e *Engine) cycle(x Looked) {
 	e.finish(p.Cycle)
 }
 
-// UnderWay holds a decision back.
+// UnderWay blocks a decision about a bundle that is already moving.
 var UnderWay = plan.Code{ID: "MOVE_UNDER_WAY",
 	Template: "a move of this bundle is still in flight"}
 
-// check is the guard's word on decisions.
+// check returns the guard's verdict on some decisions, with the engine's own limits applied. It changes no state, so
+// planners can use it to try alternatives.
 func (e *Engine) check(snap *balance.Snapshot, ds []plan.Decision, policies *policy.View) guard.Verdict {
 	st := e.state.guard()
 	if e.local.Preview {
@@ -242,7 +251,7 @@ func (e *Engine) check(snap *balance.Snapshot, ds []plan.Decision, policies *pol
 		}))
 }
 
-// holdBack refuses also what is about bundles that are on their way, and what no record has room for.
+// holdBack also blocks the decisions about bundles in flight, and those that do not fit into the cycle's record.
 func (e *Engine) holdBack(v guard.Verdict) guard.Verdict {
 	run := v.Run
 	v.Run = nil
@@ -257,7 +266,7 @@ func (e *Engine) holdBack(v guard.Verdict) guard.Verdict {
 	return v
 }
 
-// projected is the snapshot with every bundle that is on its way where it goes. Strategies leave it there.
+// projected returns the snapshot as it will be when the moves in flight have completed.
 func (e *Engine) projected(snap *balance.Snapshot) *balance.Snapshot {
 	var flying []plan.Decision
 	for _, t := range e.state.Begun {
@@ -266,7 +275,8 @@ func (e *Engine) projected(snap *balance.Snapshot) *balance.Snapshot {
 	return withMoves(snap, flying)
 }
 
-// withMoves is the snapshot with the bundles of some decisions at their destinations, where they stay.
+// withMoves returns the snapshot with the bundles of some decisions at their destinations. It adds them to Stays, so
+// that strategies do not move them again.
 func withMoves(snap *balance.Snapshot, ds []plan.Decision) *balance.Snapshot {
 	if len(ds) == 0 {
 		return snap
@@ -286,10 +296,11 @@ func withMoves(snap *balance.Snapshot, ds []plan.Decision) *balance.Snapshot {
 	return out
 }
 
-// awaited is the time between two cycles while a broker is awaited whose drain was ended.
+// awaited is the cycle interval while balancing is deferred for maintenance but no drain is active, for example until
+// an undrained broker has registered again.
 const awaited = 2 * time.Second
 
-// finish writes a cycle down, and lines up what is to be done.
+// finish records a cycle, which queues its allowed decisions, and schedules the next one.
 func (e *Engine) finish(cy *Cycle) {
 	cy.N, cy.Mode, cy.Pause = e.state.Cycle+1, e.o.Mode, e.state.Pause
 	before := len(e.state.Queue)
@@ -320,7 +331,7 @@ func PolicyView(snap *balance.Snapshot) *policy.View {
 	return snap.Policies.Over(snap.PolicyBrokers())
 }
 
-// stateUnanswered keeps a cycle from calling a cluster balanced while a registered broker does not answer.
+// stateUnanswered keeps a cycle from reporting the cluster as balanced while a registered broker does not answer.
 func stateUnanswered(p *planning) {
 	class := outcome.ClassOf(p.Plan.Outcome)
 	if ids := cluster.Unanswered(p.Snapshot); len(ids) > 0 && (class == outcome.Balanced || class == outcome.Tolerated) {

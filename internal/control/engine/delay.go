@@ -17,12 +17,13 @@ const (
 	suspectedTime     = 15 * time.Second
 	// holdTime is how long rebalancing waits for the end of a delay that no move would end.
 	holdTime = 5 * time.Minute
-	// waveTime bounds a relief that starts together, as the time that its topics take at ballastMaxTopicsPerSecond.
+	// waveTime limits the size of a wave (see beginWaves): it takes no further move once its topics amount to this much
+	// time at ballastMaxTopicsPerSecond.
 	waveTime = 10 * time.Second
 )
 
-// confirming reports whether some broker has just come under suspicion, and is not yet being relieved. The first
-// checks can find shorter queues by chance.
+// confirming reports whether a delay has just been suspected on some broker, which is not being relieved yet. The
+// first checks can find shorter queues because of noise.
 func confirming(snap *balance.Snapshot) bool {
 	for i := 0; snap != nil && i < len(snap.Brokers); i++ {
 		open := unjudged(snap, i) || delay.ReliefOf(snap, i) == loadstate.ReliefCatchUp
@@ -39,9 +40,10 @@ func unjudged(snap *balance.Snapshot, broker int) bool {
 	return state == balance.DelaySuspected || delay.ReliefOf(snap, broker) == loadstate.ReliefMeasuring
 }
 
-// delayHolds reports whether a delay leaves only overload to be relieved. The loads that a rebalance would use are
-// distorted by it, and clients that are waiting must not be disconnected for nothing. An application's delay holds up
-// nothing, and one that Ballast does not act on does so for holdTime at most.
+// delayHolds reports whether a delay (clients are waiting on some broker) restricts balancing to the relief of
+// overload. The delay distorts the loads that a rebalance would use, and waiting clients must not be disconnected
+// needlessly. A delay that the application causes restricts nothing. One that Ballast does not act on does so for
+// holdTime at most.
 func delayHolds(snap *balance.Snapshot) bool {
 	for i := range snap.Brokers {
 		switch h := delay.HistoryOf(snap, i); h.Relief {
@@ -68,7 +70,8 @@ func (e *Engine) planInDelay(p *planning) {
 	e.rebalance(p)
 }
 
-// stateDelay keeps a cycle from calling a cluster balanced, or an overload unconfirmed, while clients are waiting.
+// stateDelay keeps a cycle from reporting the cluster as balanced, or an overload as unconfirmed, while clients are
+// waiting.
 func stateDelay(p *planning) {
 	class := outcome.ClassOf(p.Plan.Outcome)
 	hides := class == outcome.Balanced || class == outcome.Tolerated || p.Plan.Outcome.Code == outcome.Unconfirmed.ID
@@ -77,8 +80,8 @@ func stateDelay(p *planning) {
 	}
 }
 
-// beginWaves begins the moves that relieve a delayed broker, all at once. One after the other, each would wait behind
-// the traffic of those that have yet to leave. Whatever does not fit is left to the queue.
+// beginWaves starts the moves that relieve a delayed broker together, as a wave. If they ran one after the other, each
+// would wait behind the traffic of the bundles that have yet to leave. Moves that do not fit stay queued.
 func (e *Engine) beginWaves() {
 	earlier := slices.Clone(e.state.Begun)
 	if e.now.Before(e.pace) {
@@ -101,15 +104,15 @@ func (e *Engine) beginWaves() {
 	}
 }
 
-// endsWaiting reports whether a move relieves waiting clients, even if it was planned against a mere overload.
+// endsWaiting reports whether a move relieves waiting clients, even if it was planned only against an overload.
 func (e *Engine) endsWaiting(d plan.Decision) bool {
 	leavesDelay := slices.Contains(e.local.Delayed, d.Source) && !slices.Contains(e.local.Delayed, d.Destination)
 	return d.Purpose().Urgency == plan.Delayed ||
 		d.Action != plan.Split && relieves(d) && leavesDelay
 }
 
-// inFlight counts the moves that have begun. An evacuation has its own allowance, so that a source which takes long
-// delays no other broker's relief.
+// inFlight counts the moves in flight. Evacuations have their own limit, so that a slow source delays no other
+// broker's relief. Those beyond that limit count among the others.
 func (e *Engine) inFlight() (evacuating, others int) {
 	for _, t := range e.state.Begun {
 		if t.Decision.Evacuates() && evacuating < e.o.Limits.EvacuateAtOnce {

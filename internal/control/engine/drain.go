@@ -16,12 +16,13 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// DrainOrder is a standing order to keep a broker empty, until it is ended.
+// DrainOrder is an active drain: a request to empty a broker and keep it empty until an undrain. Every cycle plans its
+// moves again, so it also moves the bundles that Pulsar assigns to the broker later.
 type DrainOrder struct {
-	Since  int64    `json:"since"` // Unix ms
+	Since  int64    `json:"since"` // Unix ms; repeating the drain does not change it
 	By     string   `json:"by,omitempty"`
 	Reason string   `json:"reason,omitempty"`
-	Also   []string `json:"also,omitempty"` // other brokers that receive nothing of it
+	Also   []string `json:"also,omitempty"` // other brokers that must not receive its bundles
 
 	Owner        string `json:"owner,omitempty"`        // see DrainArgs; "" = an operator
 	Decommission bool   `json:"decommission,omitempty"` // the broker will not return
@@ -35,19 +36,20 @@ type DrainOrder struct {
 	TerminatingUntil int64 `json:"terminatingUntil,omitempty"`
 }
 
-// Drained is how far a drain is.
+// Drained is the progress of a drain in one cycle.
 type Drained struct {
 	Broker string `json:"broker"`
 	Leave  int    `json:"leave"` // bundles that leave now, or as soon as the budgets allow
-	// bundles that may leave later: they are on their way, or not all is known about them
+	// Wait counts the bundles that cannot be planned now but can leave later, including those in flight. It is also
+	// positive while the observation cannot confirm that the broker is empty.
 	Wait int `json:"wait"`
 	Stay int `json:"stay"` // bundles that no other broker may take, or that are the broker's own
-	// bundles that failed to leave again and again, if nothing else is left that may
+	// Stuck names the bundles that make no progress, once no other bundle is left to move; see Engine.stuck.
 	Stuck []string `json:"stuck,omitempty"`
 	Gone  bool     `json:"gone,omitempty"` // the broker is not registered
 }
 
-// Empty says whether nothing is left on the broker that may leave.
+// Empty reports whether the broker has no bundle left that could leave.
 func (d Drained) Empty() bool { return d.Gone || d.Leave+d.Wait == 0 }
 
 // phrase says whether the broker is still draining.
@@ -58,18 +60,18 @@ func (d Drained) phrase() string {
 	return d.Broker + " is draining"
 }
 
-// stuckFrom is how often in a row the move of a bundle fails before a drain calls it stuck.
+// stuckFrom is the number of consecutive failed moves after which a drain reports a bundle as stuck.
 const stuckFrom = 5
 
-// DrainStands says in each cycle that a broker is drained.
+// DrainStands reports an active drain in each cycle.
 var DrainStands = plan.Code{ID: "DRAIN_STANDS",
 	Template: "{broker} has an active drain since {since} by {by}; ballast undrain ends it. Reason: {reason}"}
 
-// drained are the brokers that are drained, in order.
+// drained returns the sorted ids of the brokers with an active drain, whether they are empty yet or not.
 func (e *Engine) drained() []string { return slices.Sorted(maps.Keys(e.state.Drains)) }
 
-// drain empties the brokers that are drained. It is an operator's order: neither a pause nor a plan that waits for
-// review holds it up.
+// drain plans the moves of the active drains and reports their progress. A drain is requested explicitly, so neither a
+// pause nor a plan awaiting approval blocks it.
 func (e *Engine) drain(p *planning) {
 	for _, id := range e.drained() {
 		order := e.state.Drains[id]
@@ -109,7 +111,8 @@ func (e *Engine) drain(p *planning) {
 	e.awaitMoves(p)
 }
 
-// drainInput describes a broker's drain beside the standing ones. snap is the observation with the moves in flight.
+// drainInput returns the input for planning one broker's drain beside the other active ones. snap is observed with the
+// moves in flight completed.
 func (e *Engine) drainInput(snap, observed *balance.Snapshot, policies *policy.View, id string,
 	order DrainOrder) drain.Input {
 	return drain.Input{Snapshot: snap, Policies: policies, Broker: id, Prefer: order.Prefer,
@@ -117,8 +120,9 @@ func (e *Engine) drainInput(snap, observed *balance.Snapshot, policies *policy.V
 		Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread}
 }
 
-// told takes in what a drained broker says itself, and returns what of that is in doubt: it is not empty until both
-// agree.
+// told compares a draining broker's entry in Looked.Owned with the snapshot, and returns the disagreements or the
+// error that keep it from counting as empty. If the snapshot's ownership comes from load reports, the entry is newer
+// and corrects the snapshot instead.
 func (e *Engine) told(p *planning, id string) []plan.LeftOut {
 	told, asked := p.looked.Owned[id]
 	switch {
@@ -134,8 +138,9 @@ func (e *Engine) told(p *planning, id string) []plan.LeftOut {
 	return drain.Doubts(p.snap, id, told.Bundles)
 }
 
-// stuck are the bundles of a drain that failed to leave again and again, have no healthy destination or would be
-// harmed, if nothing else is left. In an outage there are none, because the drain waits for its end.
+// stuck returns the bundles of a drain that repeatedly failed to move, have no healthy destination, cannot be loaded
+// or would harm clients. It returns none while another bundle can still move, or in an outage, because the drain waits
+// for its end.
 func (e *Engine) stuck(made drain.Plan, harmed []string) (out []string) {
 	if !e.local.Hold.Why.IsZero() {
 		return nil
@@ -187,7 +192,7 @@ func (e *Engine) startDrain(k Command) (Answer, error) {
 		!strings.HasPrefix(args.Owner, PodOwner) {
 		a.Text += fmt.Sprintf(". But %s; %s", why, endsBackOff)
 	}
-	e.due, e.last = e.now, e.now // the next observation also asks the broker what it owns
+	e.due, e.last = e.now, e.now // the next observation also lists the broker's bundles
 	return a, nil
 }
 
@@ -245,7 +250,8 @@ func (e *Engine) undrain(k Command) (Answer, error) {
 	return a, nil
 }
 
-// harmsAmong returns the harms among some waivers, each once. A sender cannot grant the engine's own waivers.
+// harmsAmong returns the client harms among some waivers, each once. It drops the others, which only the engine can
+// grant.
 func harmsAmong(waivers []plan.Waiver) (harms []plan.Waiver) {
 	for _, harm := range plan.Harms() {
 		if slices.Contains(waivers, harm) {
@@ -302,24 +308,25 @@ func without[V any](m map[string]V, key string) map[string]V {
 	return m
 }
 
-// PodOwner begins the Owner of a drain whose pod is terminating. It is stored, so it must not change.
+// PodOwner is the prefix of the Owner of a drain whose pod is terminating. It is stored, so it must not change.
 const PodOwner = "pod/"
 
 // terminationLasts is how long an operator's drain counts as that of a terminating pod, unless Kubernetes repeats it.
-// The order outlives the pod, and its successor's clients must be spared as before.
+// It must expire because the drain outlives the pod, and the clients of the next pod need the usual protection.
 const terminationLasts = 5 * time.Minute
 
-// Terminating reports whether the drain's pod stops soon either way, at a time in Unix ms.
+// Terminating reports whether the drain's pod is terminating at a time in Unix ms, and so stops whether it is empty or
+// not.
 func (o DrainOrder) Terminating(now int64) bool {
 	return strings.HasPrefix(o.Owner, PodOwner) || now < o.TerminatingUntil
 }
 
-// hasDeadline reports whether a decision empties a broker that stops soon either way. No backoff applies to it.
+// hasDeadline reports whether a decision drains a terminating pod. No backoff applies to it.
 func (s *State) hasDeadline(d plan.Decision) bool {
 	return d.Is(plan.Drain) && s.Drains[d.Source].Terminating(s.Planned)
 }
 
-// checkWithDeadlines runs check, the guard, so that a backoff refuses only the decisions without a deadline.
+// checkWithDeadlines runs the guard's check so that a backoff blocks only the decisions without a deadline.
 func (e *Engine) checkWithDeadlines(snap *balance.Snapshot, ds []plan.Decision, st guard.State,
 	check func(*balance.Snapshot, []plan.Decision, guard.State) guard.Verdict) guard.Verdict {
 	urgent := slices.DeleteFunc(slices.Clone(ds), func(d plan.Decision) bool { return !e.state.hasDeadline(d) })
@@ -364,7 +371,7 @@ func (e *Engine) checkHeadroom(snap *balance.Snapshot, args DrainArgs) error {
 	return nil
 }
 
-// awaitHeadroom has all moves of a drain wait while it would overload a broker without consent.
+// awaitHeadroom defers all moves of a drain while it would overload a broker without consent.
 func awaitHeadroom(made *drain.Plan, snap *balance.Snapshot, broker string, order DrainOrder) {
 	if len(made.Hot) == 0 || order.MayOverload(snap, broker) {
 		return
@@ -375,13 +382,15 @@ func awaitHeadroom(made *drain.Plan, snap *balance.Snapshot, broker string, orde
 	made.Decisions = nil
 }
 
-// SystemLast holds back the bundles of pulsar/system. Moving the lock's topic makes the leader step down.
+// SystemLast defers a drain's moves of pulsar/system, because moving the lock's topic makes the leader step down.
 var SystemLast = plan.Code{ID: "DRAIN_SYSTEM_LAST",
 	Template: "it can hold Ballast's own topics, so it moves after the clients' bundles"}
 
-// awaitMoves makes the planned drains wait: for the outcome of every move that they have started, and with the bundles
-// of pulsar/system until the clients' bundles have moved, except that coordinators precede transactional bundles. A
-// bundle that has failed to move delays no other.
+// awaitMoves counts the moves in flight off a draining broker as waiting, so that it is not reported as empty before
+// their outcomes are known. It also orders the planned moves by deferring some to a later cycle:
+//
+//   - Bundles that use transactions move after their broker's transaction coordinators.
+//   - The other bundles of pulsar/system move after the clients' bundles, except those whose move has failed.
 func (e *Engine) awaitMoves(p *planning) {
 	wait := func(d plan.Decision, why plan.Reason, planned int) {
 		if i := slices.IndexFunc(p.Drains, func(x Drained) bool { return x.Broker == d.Source }); i >= 0 {
@@ -414,12 +423,12 @@ func (e *Engine) awaitMoves(p *planning) {
 	})
 }
 
-// CoordinatorsFirst holds back a drain's move of a bundle that takes part in transactions.
+// CoordinatorsFirst defers a drain's move of a bundle that uses transactions.
 var CoordinatorsFirst = plan.Code{ID: "DRAIN_COORDINATORS_FIRST",
 	Template: "it uses transactions, so it moves after the broker's transaction coordinators"}
 
-// movesCoordinator reports whether a decision moves a coordinator that a drain is waiting for. The check before a move
-// finds those, and enters their bundles into the account of costs.
+// movesCoordinator reports whether a decision moves a transaction coordinator that a drain is waiting for. The check
+// before a move finds those, and adds their bundles to State.Costs.
 func (e *Engine) movesCoordinator(d plan.Decision) bool {
 	return e.o.Protection.Detected && event.IsSystem(d.Bundle) &&
 		slices.ContainsFunc(e.state.Costs.Of(d.Bundle), func(c balance.MoveCost) bool {
@@ -451,9 +460,10 @@ func (e *Engine) awaitsCoordinators(p *planning) func(plan.Decision) bool {
 // RolloutOwner is the Owner of a rollout's drains. It is stored, so it must not change.
 const RolloutOwner = "rollout"
 
-// stopsSafely reports whether a drained broker is about to stop, and no brokers will race for the bundles that
-// its shutdown releases. A broker leaves the registry first, and Modular's leader then gives every lookup of a bundle
-// the same answer. While that leader stops, and always on Simple, each broker answers by itself.
+// stopsSafely reports whether bundles that use transactions can be left to a draining broker's shutdown. The broker
+// must be about to stop, and other brokers must not race for the bundles that it releases. A stopping broker leaves
+// the registry first, and Modular's leader then gives every lookup of a bundle the same answer. While that leader
+// itself stops, and always on Simple, each broker answers by itself.
 func (e *Engine) stopsSafely(snap *balance.Snapshot, id string, made drain.Plan) bool {
 	order := e.state.Drains[id]
 	p := e.o.Protection
@@ -472,8 +482,8 @@ func (e *Engine) stopsSafely(snap *balance.Snapshot, id string, made drain.Plan)
 	return alone && snap.Leader != id && snap.Leader != ""
 }
 
-// Left reports whether a finding about the drained broker says that this order, since it was last repeated, has left a
-// bundle to the shutdown.
+// Left reports whether a finding about the draining broker records that a bundle was left to its shutdown, since this
+// drain began or was last repeated.
 func (o DrainOrder) Left(c balance.MoveCost) bool {
 	return c.Kind == balance.CostAtShutdown && c.At >= max(o.Since, o.Renewed)
 }

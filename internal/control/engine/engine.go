@@ -1,18 +1,3 @@
-// Package engine decides what a process of Ballast does. It is a step without I/O: an event goes in (the cluster was
-// looked at, an operator's command came, a move ended, time passed), and out comes what is to be done (store these
-// records, begin these moves, look again). Package leader does it, and brings the next event.
-//
-// What an engine knows follows from the records that it writes, so a next leader that reads them goes on where this one
-// ended.
-//
-// # Known limits
-//
-//   - A relief waits for the decision log, which the saturated broker may own.
-//   - Moves in flight are not recalled, so a broker that lacks CPU for 20s can be evacuated just as it recovers.
-//   - An evacuation does not wait for the clients of earlier moves, which can leave a Go consumer disconnected.
-//   - An orphan that fits nowhere else goes to a broker that has served no clients yet, without a canary. If they
-//     cannot reach it, they wait until a canary has shown that.
-//   - After a leader's crash, the strategy's memory can be ten minutes old.
 package engine
 
 import (
@@ -28,22 +13,22 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
-// Options are what an engine is made of.
+// Options configure an engine. They do not change during its lifetime.
 type Options struct {
-	Instance string
+	Instance string // names this process in its records
 	Mode     Mode
-	Manager  balance.Manager // what plans; nil = nothing is planned but what operators order
-	Strategy string          // its name: only its own memory is read back
-	Seed     uint64          // of the randomness of placement; the same seed and events give the same plans
+	Manager  balance.Manager // the load manager that plans; nil = only drains and manual operations run
+	Strategy string          // its name; stored strategy state is restored only under the same name
+	Seed     uint64          // for random placement; the same seed and events give the same plans
 	Interval time.Duration   // from one cycle to the next; 0 = one second
 	Limits   guard.Limits
-	PlanLife time.Duration // what is left of a plan that is older is not carried out; 0 = no limit
-	Lease    time.Duration // how long after its intent the request of a move may be sent
+	PlanLife time.Duration // queued moves older than this are skipped; 0 = no limit
+	Lease    time.Duration // how long after its intent record a move's request can still be sent
 	Review   bool          // a plan waits until an operator approves it
 	Split    Splitting     // "" = no bundle is split
-	Explain  Explainer     // observe only: compares what the cluster's own balancer did; nil = nothing does
-	// Reported: who owns what follows from load reports, which may be old or missing. What a broker says itself counts
-	// more.
+	Explain  Explainer     // observe mode only: compares Pulsar's own moves with the plan; nil = none
+	// Reported is set for Modular and Simple clusters. Their ownership is derived from load reports, which can be stale
+	// or missing, so for a draining broker Looked.Owned takes precedence.
 	Reported bool
 	// Protection says which namespaces are pinned if the brokers have transactions enabled.
 	Protection advise.Protection
@@ -53,12 +38,12 @@ type Options struct {
 	Heartbeat time.Duration
 }
 
-// Mode is how far Ballast may go.
+// Mode says whether Ballast only watches a cluster or also changes it.
 type Mode string
 
 // The modes.
 const (
-	Observe Mode = "observe" // watches, and compares what the cluster's own balancer does with the plan
+	Observe Mode = "observe" // is read-only, and compares Pulsar's own moves with the plan
 	Advise  Mode = "advise"  // plans and explains, changes nothing
 	Govern  Mode = "govern"  // plans and acts
 )
@@ -72,38 +57,38 @@ func ParseMode(s string) (Mode, error) {
 	return "", fmt.Errorf("mode is %q: it must be observe, advise or govern", s)
 }
 
-// Explainer compares moves that somebody else made with its own plan on the same data. extensible.Manager is one.
+// Explainer compares the moves of Pulsar's own balancer with its plan for the same data. extensible.Manager is one.
 type Explainer interface {
 	Explain(snap *balance.Snapshot, state balance.State, moves []extensible.Move) extensible.Observation
 }
 
-// Engine is the state of one process. Its methods are for one goroutine at a time.
+// Engine is the state machine of one process. It is not safe for concurrent use.
 type Engine struct {
 	o     Options
-	state State
-	epoch int64
-	seq   int64 // of the newest record
+	state State // what the next leader inherits; the other fields end with this process's term
+	epoch int64 // of this leader; 0 = not elected
+	seq   int64 // of the newest record; emit increments it
 
-	now time.Time // of the step that is going on
-	out Effects   // likewise
+	now time.Time // the time of the current step
+	out Effects   // the effects of the current step so far
 
-	memory   balance.State      // of the strategy, after its last plan; nil = it is still to be read from the state
+	memory   balance.State      // the strategy's state after its last plan; nil = it has none yet
 	model    *loadstate.History // of the latest observation; nil = none yet
-	due      time.Time          // of the next cycle
-	looking  bool
-	waiting  []Asked   // commands that need a look
-	unseen   int       // looks in a row that failed,
-	blind    time.Time // and when the first of them began
-	shedding time.Time // since when the cluster's own shedder is seen on; zero = it is off
-	stopped  bool
+	due      time.Time          // when the next full cycle is due
+	looking  bool               // an observation is in flight; at most one is
+	waiting  []Asked            // commands that need a fresh observation, in order of arrival
+	unseen   int                // consecutive failed observations
+	blind    time.Time          // when the first of them began
+	shedding time.Time          // since when built-in shedding has been seen enabled; zero = it is disabled
+	stopped  bool               // Stopping was received: no cycle or move starts any more
 
-	observed *balance.Snapshot // the latest; nil = none yet
+	observed *balance.Snapshot // the latest observation; nil = none yet
 
-	cycles    map[int64]*cycleLeft // whose decisions have not all ended
-	flying    map[string]bool      // keys of what this leader has begun
-	last      time.Time            // when a decision ended last
-	taken     map[string]bool      // brokers that have taken over a bundle since the queue was last empty
-	pace      time.Time            // not before this the next decision begins
+	cycles    map[int64]*cycleLeft // by number, the cycles whose decisions have not all ended
+	flying    map[string]bool      // intent keys of the moves in flight that this leader started itself
+	last      time.Time            // when the latest outcome was recorded, or a drain was accepted
+	taken     map[string]bool      // brokers that have received a bundle since the queue was last empty
+	pace      time.Time            // the rate limit (topics per second) delays the next move until then
 	agreement extensible.Agreement
 
 	local Local
@@ -111,12 +96,14 @@ type Engine struct {
 
 // Local is what an engine tracks that the next leader does not need. It is plain data that survives JSON encoding.
 type Local struct {
-	Registered []string  `json:"registered,omitempty"` // broker ids in the latest observation
-	Recorded   Recorded  `json:"recorded"`
-	Inherited  int64     `json:"inherited,omitempty"` // the last cycle of earlier leaders
-	Unchecked  bool      `json:"unchecked,omitempty"` // their queued moves are waiting for a policy check
-	Recheck    time.Time `json:"recheck,omitzero"`    // earliest time of the next attempt at it
-	Preview    bool      `json:"preview,omitempty"`   // a dry run, which shows what a pause would block
+	Registered []string `json:"registered,omitempty"` // broker ids in the latest observation
+	Recorded   Recorded `json:"recorded"`
+	Inherited  int64    `json:"inherited,omitempty"` // the last cycle planned by an earlier leader
+	// Unchecked means that the queue may hold moves of an earlier leader that have not been checked against the current
+	// policies. No move starts while it is set. Recheck is the earliest time for the next attempt at that check.
+	Unchecked bool      `json:"unchecked,omitempty"`
+	Recheck   time.Time `json:"recheck,omitzero"`
+	Preview   bool      `json:"preview,omitempty"` // a dry run, which shows what a pause would block
 
 	Counting bool      `json:"counting,omitempty"` // absent clients are being counted
 	Counted  time.Time `json:"counted,omitzero"`   // when that last began
@@ -129,8 +116,8 @@ type Local struct {
 
 	Rivals map[string][]string `json:"rivals,omitempty"` // by queued bundle, those that must first leave its destination
 
-	Hurried  bool `json:"hurried,omitempty"`  // the next cycle follows after suspectedInterval
-	Withheld bool `json:"withheld,omitempty"` // the latest cycle kept a broker out of a relief; see freeRelief
+	Hurried  bool `json:"hurried,omitempty"`  // the next cycle is due after suspectedInterval
+	Withheld bool `json:"withheld,omitempty"` // the latest cycle excluded a destination; see freeRelief
 
 	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
 	Delayed    []string `json:"delayed,omitempty"`    // likewise, those whose load makes their clients wait
@@ -146,13 +133,13 @@ func (e *Engine) Options() Options { return e.o }
 // State returns the current state. The engine never changes its maps and slices in place; neither may the caller.
 func (e *Engine) State() State { return e.state }
 
-// cycleLeft is a cycle, and how many of its decisions have not ended.
+// cycleLeft is a cycle with the number of its decisions that have not ended.
 type cycleLeft struct {
 	*Cycle
 	left int
 }
 
-// New makes an engine in the state before its first cycle.
+// New returns an engine that has not run a cycle yet.
 func New(o Options) *Engine {
 	if o.Interval <= 0 {
 		o.Interval = time.Second
@@ -163,7 +150,8 @@ func New(o Options) *Engine {
 		taken:  map[string]bool{}, agreement: extensible.Agreement{WindowMillis: agreementWindow.Milliseconds()}}
 }
 
-// Step takes in one event and says what is to be done.
+// Step applies one event at the given time and returns the effects that the caller must execute. After any event, it
+// starts the queued moves that can start, and requests an observation if one is due.
 func (e *Engine) Step(now time.Time, event Event) Effects {
 	now = now.Round(0) // a recorded step has no monotonic clock reading, and must replay identically
 	e.now, e.out = now, Effects{Next: now.Add(e.o.Interval)}
@@ -201,7 +189,8 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	return e.out
 }
 
-// emit writes a record, takes it in, and returns its key.
+// emit completes a record, applies it to the state and adds it to Effects.Store. It returns the record's key. Replay
+// applies the same record on a standby, which is how the two states stay in step.
 func (e *Engine) emit(r Record) string {
 	r.Version, r.At, r.Instance, r.Epoch, r.Mode = RecordVersion, e.now.UnixMilli(), e.o.Instance, e.epoch, e.o.Mode
 	e.seq++
@@ -216,7 +205,7 @@ func (e *Engine) emit(r Record) string {
 	return key
 }
 
-// schedule has the cluster looked at when a cycle is due, or a command waits for that.
+// schedule requests an observation if a cycle, a command or inherited moves need one, and sets Effects.Next.
 func (e *Engine) schedule() {
 	wanted := len(e.waiting) > 0 || e.cycleDue() || e.local.Unchecked && !e.now.Before(e.local.Recheck)
 	if wanted && !e.looking {
@@ -245,8 +234,8 @@ func (e *Engine) schedule() {
 	}
 }
 
-// cycleDue says whether it is time for the next cycle. While moves are queued, that is an interim one. Otherwise it
-// waits for one interval at most until the moves have ended: what is under way then is taken for done.
+// cycleDue reports whether the next cycle is due. While moves are queued, that is an interim cycle. A full cycle waits
+// for the moves in flight, but for one interval at most, and then plans as if they had completed.
 func (e *Engine) cycleDue() bool {
 	switch {
 	case e.orphansDue():
@@ -264,7 +253,8 @@ func (e *Engine) cycleDue() bool {
 	return true
 }
 
-// elected goes on with what the leader before left. Of what it had begun it is looked what comes of it.
+// elected adopts the previous leader's state. The moves that it left in flight are followed to their outcome, not
+// requested again.
 func (e *Engine) elected(x Elected) {
 	e.epoch, e.seq = x.Epoch, x.Seq
 	if x.Replay.Epoch > 0 {
@@ -276,7 +266,7 @@ func (e *Engine) elected(x Elected) {
 	e.local.Inherited, e.local.Unchecked = e.state.Cycle, len(e.state.Queue) > 0
 	if e.state.Planned > 0 {
 		e.due = time.UnixMilli(e.state.Planned).Add(e.o.Interval)
-		if latest := e.now.Add(e.o.Interval); e.due.After(latest) { // its clock was ahead
+		if latest := e.now.Add(e.o.Interval); e.due.After(latest) { // the previous leader's clock was ahead
 			e.due = latest
 		}
 	}
@@ -290,7 +280,8 @@ func (e *Engine) elected(x Elected) {
 	}
 }
 
-// stopping begins nothing further. What a plan had let through is answered for, unless that is the next leader's.
+// stopping stops starting moves and halts those in flight. The queued ones are recorded as skipped, unless this leader
+// was deposed: they then stay queued for the next one.
 func (e *Engine) stopping(x Stopping) {
 	e.stopped = true
 	for _, t := range e.state.Queue {
@@ -313,5 +304,5 @@ func (e *Engine) left(x Left) {
 	e.emit(r)
 }
 
-// NotBegun is why a decision was skipped that was still to be begun when the process was told to stop.
+// NotBegun is the Outcome.Why of a decision that was still queued when the process was told to stop.
 const NotBegun = "not started: the process is stopping"

@@ -17,8 +17,8 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A failing broker is stalled at a load that it used to bear, and can hardly answer any request. Neither its load
-// data nor its capacity can be known, so it is emptied like a drained one, but under the rules for automatic moves.
+// A failing broker is stalled at a load that it used to handle, and can hardly answer any request. Neither its load
+// nor its capacity can be measured, so an evacuation empties it like a drain, but under the rules for automatic moves.
 
 // NoRoom says why a bundle stays on a failing broker.
 var NoRoom = plan.Code{ID: "EVACUATION_NO_ROOM",
@@ -37,9 +37,9 @@ func failing(snap *balance.Snapshot) (ids []string) {
 	return ids
 }
 
-// spareSuspects skips the queued moves for balance on the brokers whose probes are as slow as a stall, until their
-// delay is judged. Such a move can take half a minute, and its checks burden the broker. It also ends the evacuation of
-// a broker that has recovered.
+// spareSuspects skips the queued balancing moves to and from a broker whose probes are as slow as a stall, while its
+// delay is still being confirmed. Such a move can take half a minute, and its checks add load to the broker. It also
+// ends the evacuation of a broker that has recovered.
 func (e *Engine) spareSuspects(snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
@@ -81,7 +81,8 @@ func (e *Engine) evacuate(p *planning) {
 	}
 }
 
-// takeWhatFits adds to the plan those moves of a drain that overload no destination. The guard judges the rest.
+// takeWhatFits adds those moves of a drain plan that overload no destination to the plan, as evacuations. The guard
+// applies the other rules.
 func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	m, owners := loadmodel.Of(p.snap).Clone(), map[string]string{}
 	for _, d := range moves {
@@ -110,7 +111,7 @@ func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	p.snap.Stays = stays
 }
 
-// refills returns the brokers that have failed recently, for guard.State.Refills.
+// refills returns guard.State.Refills: until when each broker that was evacuated is refilled in steps.
 func (s *State) refills() map[string]int64 {
 	var refills map[string]int64
 	for id, f := range s.Faults {
@@ -132,7 +133,8 @@ var Unreleased = plan.Code{ID: "EVACUATION_STUCK",
 // releaseTime is how long a failing broker has to release a bundle. A starved one can need half a minute.
 const releaseTime = time.Minute
 
-// vainMoves returns the bundles whose last move has failed or is overdue at now, and since when. Times are Unix ms.
+// vainMoves returns the bundles whose last move has failed, or has been in flight for releaseTime at now, and since
+// when. Times are Unix ms.
 func (s *State) vainMoves(now int64) map[string]int64 {
 	vain := maps.Collect(maps.All(s.leadersVainMoves))
 	maps.Copy(vain, s.Guard.Failed)
@@ -147,9 +149,9 @@ func (s *State) vainMoves(now int64) map[string]int64 {
 	return vain
 }
 
-// unreleased returns advice for each failing broker that was asked for a bundle in vain, and has released none for
-// releaseTime. One that was not asked, as in a pause or for lack of room, may be well able to. A broker can also
-// release a bundle, and be too slow to tell its clients.
+// unreleased advises a restart of each failing broker that has released no bundle for releaseTime although a move was
+// attempted. Without an attempt, as in a pause or for lack of headroom, nothing shows that it cannot. The advice also
+// applies to a broker that has released a bundle but is too slow to disconnect its clients.
 func (s *State) unreleased(snap *balance.Snapshot) (advice []plan.LeftOut) {
 	for _, id := range failing(snap) {
 		h := delay.HistoryOf(snap, snap.BrokerIndex(id))

@@ -14,8 +14,8 @@ import (
 const (
 	// fallbackAfter is how long the cluster may go without balancing before its own shedding setting is restored.
 	fallbackAfter = 10 * time.Minute
-	// unrelievedLimit is the same while a broker that may be overloaded is unreadable. A frozen broker loses its metadata
-	// session sooner. With the time that it takes to notice the silence, it stays under two minutes.
+	// unrelievedLimit replaces it while the load of a broker that may be overloaded cannot be read. A frozen broker loses
+	// its metadata session sooner. Together with the time to detect the missing reports, it is under two minutes.
 	unrelievedLimit = 70 * time.Second
 )
 
@@ -30,7 +30,7 @@ var (
 	// ExpiryFallback is the outcome of a cycle while Pulsar balances the cluster because a credential is about to expire.
 	ExpiryFallback = plan.Code{ID: "EXPIRY_FALLBACK",
 		Template: "the {credential} is about to expire: the cluster's own shedding setting applies until it is renewed"}
-	// Resuming is the outcome of a cycle between a fallback and the next take-over.
+	// Resuming is the outcome of a cycle after a fallback, until built-in shedding is disabled again.
 	Resuming = plan.Code{ID: "FALLBACK_ENDING",
 		Template: "load data is usable again: balancing resumes when built-in shedding is disabled"}
 )
@@ -41,7 +41,7 @@ var (
 func (e *Engine) trackBlindness(cy *Cycle, look *cluster.Look) {
 	s, now := &e.state, e.now.UnixMilli()
 	blind, limit := look == nil || !look.CannotBalance().IsZero(), fallbackAfter
-	// While no topic can be loaded, Pulsar's shedder relieves nobody, and brokers that hang are to be expected.
+	// While no topic can be loaded, Pulsar's shedder cannot help either, and hanging brokers are to be expected.
 	outage := e.local.Hold.Why.Code == placement.AllFailHealthCheck.ID && s.Outage.CheckWorks
 	if look != nil && look.Unrelieved && !outage {
 		blind, limit = true, unrelievedLimit
@@ -68,8 +68,8 @@ func (e *Engine) trackBlindness(cy *Cycle, look *cluster.Look) {
 	cy.Blind = append(slices.Clip(cy.Blind), code.Because(plan.S("since", clockTime(s.BlindSince))))
 }
 
-// planPartial plans on load data that may lack the busiest broker. The others may look imbalanced only beside each
-// other, and will receive its bundles, so nothing but their own overload justifies a move or a split.
+// planPartial plans on load data that may lack the busiest broker. The other brokers may be imbalanced only relative
+// to each other, and will receive its bundles, so only their own overload justifies a move or a split.
 func (e *Engine) planPartial(p *planning) {
 	p.Plan.Outcome = p.looked.Look.Partial
 	if e.state.Fallback || p.looked.Yielded || !e.overloadedInMaintenance(p) {
@@ -80,11 +80,11 @@ func (e *Engine) planPartial(p *planning) {
 	e.rebalance(p)
 }
 
-// ErrBuiltInShedding is returned when Ballast should govern while the cluster's own shedder is on.
+// ErrBuiltInShedding is returned in govern mode if Pulsar's built-in shedding is enabled.
 var ErrBuiltInShedding = errors.New("built-in shedding is enabled (loadBalancerSheddingEnabled=true)")
 
-// shedderIsOn says whether the cluster's own shedder was on for a whole interval. Once is not enough to believe it:
-// brokers take over what was set dynamically one after the other.
+// shedderIsOn reports whether built-in shedding has been enabled for a whole interval. One observation is not enough,
+// because brokers apply a dynamic configuration change one after the other.
 func (e *Engine) shedderIsOn(config map[string]string) bool {
 	if e.o.Mode != Govern || e.o.Manager == nil || config == nil {
 		return false
@@ -100,10 +100,10 @@ func (e *Engine) shedderIsOn(config map[string]string) bool {
 	return false
 }
 
-// BuiltInShedding says whether the cluster's own shedder is on by its runtime configuration.
+// BuiltInShedding reports whether the brokers' runtime configuration enables Pulsar's own shedder.
 func BuiltInShedding(config map[string]string) bool {
 	return isOn(config, "loadBalancerEnabled") && isOn(config, "loadBalancerSheddingEnabled")
 }
 
-// isOn says whether a switch of the cluster that is on by default is on.
+// isOn reports whether a broker setting that defaults to true is enabled.
 func isOn(config map[string]string, key string) bool { return !strings.EqualFold(config[key], "false") }

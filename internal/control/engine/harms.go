@@ -16,10 +16,11 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
+// isHarm reports whether a move cost is a harm: client impact beyond a reconnect, which only an operator can accept.
 func isHarm(c balance.MoveCost) bool { return c.Harm() != "" }
 
-// WithHarms returns a snapshot whose findings of harms are only the given ones. An operator may just have removed the
-// cause of an earlier one, and every move is checked again before it starts.
+// WithHarms returns the snapshot with its known harms replaced by the given ones. An operator may just have removed
+// the cause of an earlier one, and every move is checked again before it starts.
 func WithHarms(snap *balance.Snapshot, found ...balance.MoveCost) *balance.Snapshot {
 	out := *snap
 	//lint:ignore SA1019 its entries count as findings
@@ -46,7 +47,7 @@ func obstacles(snap *balance.Snapshot, bundle string, relief bool) []balance.Mov
 }
 
 // Consent returns why a move or a topic's unload needs an operator's consent, and the harms to accept. It returns none
-// if consent is needless or would not help.
+// if no consent is needed, or if consent would not help.
 func Consent(snap *balance.Snapshot, d plan.Decision) (why plan.Reason, harms []plan.Waiver) {
 	d.Intent = plan.Intent{Kind: plan.Manual}
 	for _, c := range admission.Refusing(d, admission.Facts{Costs: snap.CostsOf(d.Bundle)}) {
@@ -84,8 +85,8 @@ func CommandFor(d plan.Decision, harms []plan.Waiver) string {
 	return "ballast " + command + " --accept " + strings.Join(names, ",") + " --execute"
 }
 
-// uncheckedLast postpones the moves of the bundles whose search for harms has failed. The others may end the overload
-// first, and the source may answer again by then.
+// uncheckedLast orders the moves of the bundles whose check for harms has failed last. The other moves may end the
+// overload first, and the source may answer again by then.
 func uncheckedLast(snap *balance.Snapshot, run []plan.Decision) []plan.Decision {
 	var checked, unchecked []plan.Decision
 	for _, d := range run {
@@ -125,8 +126,9 @@ func (o DrainOrder) waivers(now int64) []plan.Waiver {
 	return waivers
 }
 
-// holdBackHarms gives a drain's moves the waivers of its order, and has those wait that would be refused nevertheless.
-// It returns the bundles that need an operator. Harms from before the order are left to the check before the move.
+// holdBackHarms adds a drain's waivers to its moves, and defers those that would still be refused. It returns the
+// bundles that need an operator's consent. Harms found before the drain began or was last repeated are left to the
+// check before the move.
 func holdBackHarms(made *drain.Plan, snap *balance.Snapshot, order DrainOrder) (harmed []string) {
 	var moves []plan.Decision
 	for _, d := range made.Decisions {
@@ -189,8 +191,8 @@ func (e *Engine) withPins(look *cluster.Look, config map[string]string) *cluster
 	return &out
 }
 
-// Pinned returns a copy of a snapshot that names the namespaces which a protection pins, besides those that cannot
-// load.
+// Pinned returns a copy of a snapshot with Pinned set to the namespaces that p protects because of transactions, and
+// those that were already pinned because they cannot load.
 func Pinned(of *balance.Snapshot, p advise.Protection) *balance.Snapshot {
 	snap := *of
 	snap.Pinned = map[string]plan.Reason{}
@@ -208,8 +210,8 @@ func Pinned(of *balance.Snapshot, p advise.Protection) *balance.Snapshot {
 	return &snap
 }
 
-// LeavingPinned adds the pinned bundles, and the fragile ones, to those that strategies leave in
-// place, so that they plan for the neighbors.
+// LeavingPinned returns the snapshot with the pinned and the fragile bundles added to Stays, so that strategies move
+// other bundles instead.
 func LeavingPinned(snap *balance.Snapshot) *balance.Snapshot {
 	if len(snap.Pinned) == 0 && len(snap.Costs) == 0 {
 		return snap

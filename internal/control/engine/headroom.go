@@ -11,24 +11,25 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// The guard judges where a plan ends. The queue keeps every step on the way within the overload threshold, or within
-// the level at which the plan leaves a broker, if that is higher.
+// The guard checks the loads at the end of a plan, but the order of its moves can overload a broker on the way. A
+// queued move therefore waits until its destination has headroom: with the bundle, it must stay within the overload
+// threshold, or within the utilization at which the plan leaves it, if that is higher.
 
 // ceilingSlack is how far a broker may exceed its planned utilization, because measurements vary.
 const ceilingSlack = 0.02
 
-// Room is the load of the brokers that queued moves go to: the latest observation, and the moves since. A bundle in
-// flight counts on both of its brokers, because it may not have left yet, and can be taken back.
+// Room tracks the load of the queue's destinations: the latest observation, adjusted for the moves since. A bundle in
+// flight counts on both of its brokers, because it may not have left yet, and can be returned.
 type Room struct {
 	Limit   float64                     `json:"limit,omitempty"`   // the overload threshold, as a fraction
-	Brokers map[string]Usage            `json:"brokers,omitempty"` // by id
-	Bundles map[string]loadmodel.Vector `json:"bundles,omitempty"` // what each of the moving bundles costs
+	Brokers map[string]Usage            `json:"brokers,omitempty"` // by id; a destination with unknown load is absent
+	Bundles map[string]loadmodel.Vector `json:"bundles,omitempty"` // the resource cost of each moving bundle that is not idle
 }
 
 // Usage is the load of one broker, in fractions of its capacity.
 type Usage struct {
 	Used    loadmodel.Vector `json:"used"`
-	PerUnit loadmodel.Vector `json:"perUnit"`           // of a bundle's cost
+	PerUnit loadmodel.Vector `json:"perUnit"`           // what one unit of a bundle's cost adds to Used
 	Planned float64          `json:"planned,omitempty"` // the utilization at the end of this leader's plan
 }
 
@@ -48,7 +49,7 @@ func (r *Room) book(broker, bundle string, sign float64) {
 	}
 }
 
-// settle books the end of a move that had begun.
+// settle assigns the bundle of a move that has ended to its final owner alone.
 func (r *Room) settle(out *Outcome) {
 	d, owner := out.Decision, out.Owner
 	if owner == "" && out.Moved() {
@@ -66,7 +67,7 @@ func (r *Room) after(d plan.Decision) float64 {
 	return r.Brokers[d.Destination].with(r.Bundles[d.Bundle], 1).peak()
 }
 
-// trackRoom takes in an observation, after its cycle has been planned.
+// trackRoom rebuilds Local.Room from an observation, after its cycle has been planned.
 func (e *Engine) trackRoom(x Looked) {
 	before, snap := e.local.Room, x.Look.Snapshot
 	if len(x.Look.Frozen) > 0 && len(e.state.Queue) > 0 {
@@ -114,7 +115,7 @@ func (e *Engine) trackRoom(x Looked) {
 	e.notePlanned()
 }
 
-// notePlanned notes where the queue leaves the destinations of the moves that have just joined it.
+// notePlanned sets Usage.Planned for the destinations of the moves that were queued in this step.
 func (e *Engine) notePlanned() {
 	r := &e.local.Room
 	end := Room{Brokers: map[string]Usage{}, Bundles: r.Bundles}
@@ -146,12 +147,13 @@ func (e *Engine) lacksRoom(t Task) bool {
 	return !d.Is(plan.Manual) && !reassigns(t) && !e.state.hasDeadline(d) && !d.Is(plan.Rescue)
 }
 
-// awaitsRoom reports whether moves that make room for a task's bundle have yet to end.
+// awaitsRoom reports whether a task depends on other moves: for headroom, in its group, or for anti-affinity.
 func (e *Engine) awaitsRoom(t Task) bool {
 	return e.lacksRoom(t) || e.awaitsGroup(t) || e.awaitsRival(t)
 }
 
-// dropRoomless skips the moves that lack room which no other move is going to make.
+// dropRoomless skips the queued moves whose destination lacks headroom and has no move leaving it. Skipping one can
+// leave another in that position, so it repeats until the queue is stable.
 func (e *Engine) dropRoomless() {
 	for queued := 0; queued != len(e.state.Queue); {
 		queued = len(e.state.Queue)
@@ -168,13 +170,14 @@ func (e *Engine) dropRoomless() {
 	}
 }
 
-// deadlocked returns the index of a queued task that has to begin without room, or -1. Moves that wait for each other's
-// room, as in a swap between two full brokers, begin with the one that overloads its destination least.
+// deadlocked returns the index of a queued task that must start without headroom, or -1. Moves can wait for each
+// other's headroom, as in a swap between two fully loaded brokers. The one that overloads its destination least then
+// starts first.
 func (e *Engine) deadlocked(allowed func(Task) bool) int {
 	if !slices.ContainsFunc(e.state.Queue, e.lacksRoom) {
 		return -1
 	}
-	sheds, expects := map[string]bool{}, map[string]bool{} // by broker: some move will leave it; one can without force
+	sheds, expects := map[string]bool{}, map[string]bool{} // by broker: a move off it is queued; one can complete
 	for _, t := range e.state.Begun {
 		expects[t.Decision.Source] = true
 	}
@@ -215,8 +218,9 @@ func (e *Engine) awaitsGroup(t Task) bool {
 		(slices.ContainsFunc(e.state.Queue, t.grouped) || slices.ContainsFunc(e.state.Begun, t.grouped))
 }
 
-// A plan can send a bundle to a broker from which an earlier move takes another namespace of its anti-affinity group.
-// The queue may reorder moves, so such a bundle waits for those rivals, and stays if one of them does.
+// A plan can send a bundle to a broker from which an earlier move removes another namespace of the same anti-affinity
+// group. That earlier bundle is its rival. The queue can reorder moves, so the bundle waits for its rivals to leave,
+// and its move is skipped if one of them stays.
 
 // trackRivals notes the rivals of the queued moves. A bundle that must leave its broker has none.
 func (e *Engine) trackRivals(snap *balance.Snapshot) {
@@ -255,7 +259,7 @@ func (e *Engine) awaitsRival(t Task) bool {
 		(slices.ContainsFunc(e.state.Queue, rival) || slices.ContainsFunc(e.state.Begun, rival))
 }
 
-// dropYielding skips the tasks that have waited for one whose bundle has not moved.
+// dropYielding skips the queued tasks whose rival has not moved.
 func (e *Engine) dropYielding(stays Task) {
 	for {
 		i := slices.IndexFunc(e.state.Queue, func(t Task) bool { return e.yieldsTo(t, stays) })

@@ -14,7 +14,7 @@ import (
 )
 
 // An interim cycle runs while moves are queued or a canary is overdue. It observes like any other, but plans only what
-// cannot wait for those: a new drain, and the relief of an overload that the queue does not end.
+// cannot wait for those, such as a new drain, or the relief of an overload that the queued moves do not end.
 
 // InProgress is the outcome of an interim cycle that has nothing to add.
 var InProgress = plan.Code{ID: "PLAN_IN_PROGRESS",
@@ -31,8 +31,9 @@ func (e *Engine) interimAt() time.Time {
 	return e.now
 }
 
-// lateOutcomes returns the moves that have ended since an observation began, and which it may not show. Their
-// destination is their actual owner. Only an interim cycle uses such an observation, since it cannot wait for a pause.
+// lateOutcomes returns the moves that ended after an observation began, which it may therefore not show. Their
+// Destination is their actual owner. Only an interim cycle plans on such an observation, because it cannot wait until
+// no move ends during one.
 func (e *Engine) lateOutcomes(began time.Time) (late []plan.Decision) {
 	for _, m := range e.local.Ended {
 		if m.At >= began.UnixMilli() {
@@ -42,7 +43,7 @@ func (e *Engine) lateOutcomes(began time.Time) (late []plan.Decision) {
 	return late
 }
 
-// noteEnded remembers an outcome for the observation that is in progress.
+// noteEnded remembers an outcome for lateOutcomes if an observation is in flight.
 func (e *Engine) noteEnded(out Outcome) {
 	if d := out.Decision; e.looking && out.Result != Skipped {
 		d.Destination = out.Owner
@@ -77,9 +78,11 @@ func (e *Engine) trackOverload(p *planning) {
 	}
 }
 
-// deferDrains leaves the planned moves of a drain for later while any drain has some in the queue, so that budgets and
-// order hold. A drain is not empty by an observation that may predate its order or one of its moves. A drain that can
-// begin replaces the queued moves for balance.
+// deferDrains reconciles the planned drains with the queue:
+//
+//   - A drain adds no moves while those of any drain are queued, so that the budgets and the order of moves hold.
+//   - A broker is not reported as empty on an observation that may predate its drain or one of its moves.
+//   - A drain that can start replaces the queued balancing moves.
 func (e *Engine) deferDrains(p *planning) {
 	for i := range p.Drains {
 		x := &p.Drains[i]
@@ -101,8 +104,8 @@ func (e *Engine) deferDrains(p *planning) {
 	}
 }
 
-// relieve plans an interim cycle. If a broker is overloaded and stays so after the queued moves that must run, the
-// strategy plans its relief, which replaces the others.
+// relieve plans an interim cycle. If a broker would stay overloaded after the queued moves that cannot be replaced,
+// the strategy plans its relief, and that replaces the queued balancing moves.
 func (e *Engine) relieve(p *planning) {
 	p.Plan.Outcome = InProgress.Because(plan.N("queued", len(e.state.Queue)), plan.N("flying", len(e.state.Begun)))
 	if len(e.local.Overloaded) == 0 || e.state.Fallback || p.Review != nil {

@@ -18,21 +18,21 @@ import (
 
 const (
 	maxModel = 512 << 10 // bytes of the load model's history in a checkpoint
-	// reviseEvery is the least number of cycle intervals from a checkpoint to one that only the load model asks for.
+	// reviseEvery is the minimum number of cycle intervals before a change of the load model causes a new checkpoint.
 	reviseEvery = 3
 	// modelLife is how long after a leader's last cycle the next one continues with its load model.
 	modelLife = time.Hour
 )
 
-// modelRevised reports whether the load model has learned something that the log should have by now (Unix ms).
+// modelRevised reports whether the load model has changed enough to need a checkpoint at now (Unix ms).
 func (e *Engine) modelRevised(now int64) bool {
 	last := &e.local.Recorded
 	return e.model != nil && now-last.Checkpoint >= reviseEvery*e.o.Interval.Milliseconds() &&
 		editionOf(e.model) != last.Model
 }
 
-// edition changes with what another process cannot learn from one observation: the costs of bundles and hosts, and the
-// capacities that brokers publish.
+// edition is a version of the load model. It changes with what another process cannot learn from one observation: the
+// costs of bundles and hosts, and the capacities that brokers publish.
 type edition struct {
 	Revision  int64 `json:"revision"`
 	Estimated int   `json:"estimated"` // brokers
@@ -103,8 +103,8 @@ func (r *Record) ForgottenLimit() string {
 	return args.Broker
 }
 
-// forgetLimit obeys CommandForgetLimit, and writes the broker's id into the command. The record then removes the limit
-// from the state, and tells the leader to remove it from its observations.
+// forgetLimit executes CommandForgetLimit, and writes the broker's id into the command. The command's record then
+// removes the limit from the state, and tells the leader to remove it from its observations.
 func (e *Engine) forgetLimit(k *Command) (string, error) {
 	model := cmp.Or(e.model, e.state.Model, new(loadstate.History))
 	id, err := limitedBroker(k, model)

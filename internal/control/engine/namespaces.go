@@ -24,7 +24,8 @@ type Namespace struct {
 	// FailedOn is the broker that failed to load it last, unless a move has succeeded since.
 	FailedOn  string `json:"failedOn,omitempty"`
 	FailedFor int64  `json:"failedFor,omitempty"` // ms that this left a bundle unserved
-	// Stranded counts the times that its clients did not reconnect. Its At is when they are overdue.
+	// Stranded counts the moves after which its clients did not reconnect. Its At is when they count as overdue, which
+	// can be in the future.
 	Stranded Fault `json:"stranded,omitzero"`
 	Left     int64 `json:"left,omitempty"` // when the move that stranded them began
 	// Reconnect is how long its clients were seen to need after an unload, in ms; 0 = they are prompt.
@@ -34,7 +35,7 @@ type Namespace struct {
 
 const (
 	firstAvoidance = 15 * time.Minute // it doubles with each further fault
-	// Clients that need between these times are slow, which is no fault.
+	// Clients that need between promptReconnect and longestReconnect are slow, which is not a fault.
 	promptReconnect  = 5 * time.Second
 	longestReconnect = 3 * time.Minute
 	reconnectMargin  = 10 * time.Second
@@ -49,8 +50,8 @@ func (n Namespace) reconnectTime() time.Duration {
 	return time.Duration(n.Reconnect)*time.Millisecond + reconnectMargin
 }
 
-// avoids reports whether a namespace's fault is in force at a time in Unix ms. There is no retry while a subscription
-// that the last attempt left without consumers still has none.
+// avoids reports whether moves avoid a namespace because of a fault, at a time in Unix ms. Beyond the backoff, that
+// lasts while a subscription that the last attempt left without consumers still has none.
 func (s *State) avoids(f Fault, now int64) bool {
 	if f.Times == 0 || now < f.At {
 		return false
@@ -60,6 +61,7 @@ func (s *State) avoids(f Fault, now int64) bool {
 	})
 }
 
+// strands reports whether moves avoid a namespace because its clients did not reconnect.
 func (s *State) strands(namespace string, now int64) bool {
 	return s.avoids(s.Namespaces[namespace].Stranded, now)
 }
@@ -130,7 +132,7 @@ func (e *Engine) withAvoided(look *cluster.Look) *cluster.Look {
 	return &out
 }
 
-// avoidedTask says why a queued task must leave its namespace alone, or returns "".
+// avoidedTask returns why a queued task is skipped because of its namespace, or "".
 func (e *Engine) avoidedTask(t Task) string {
 	d, now := t.Decision, e.now.UnixMilli()
 	namespace := event.NamespaceOf(d.Bundle)
@@ -146,7 +148,8 @@ func (e *Engine) avoidedTask(t Task) string {
 	return why.Code + ": " + why.Text
 }
 
-// keepUnloadable has the bundles that no broker could load wait on a draining broker, where they are still served.
+// keepUnloadable defers a drain's moves of bundles that no broker could load, because the draining broker still serves
+// them. A drain with a deadline moves them anyway.
 func (e *Engine) keepUnloadable(made *drain.Plan, now int64) {
 	made.Decisions = slices.DeleteFunc(made.Decisions, func(d plan.Decision) bool {
 		why := e.state.cannotLoad(event.NamespaceOf(d.Bundle), now)
@@ -170,7 +173,9 @@ func (s *State) expectedBack() Absences {
 	})
 }
 
-// blameNamespace takes in an outcome at a time in Unix ms, after noteFault.
+// blameNamespace updates what is known about a namespace from an outcome at a time in Unix ms. If its topics fail to
+// load on a second broker, the fault is the namespace's and not theirs. It must run after noteFault, whose probation
+// it then lifts.
 func (s *State) blameNamespace(out *Outcome, at int64) {
 	bundle := out.Decision.Bundle
 	name := event.NamespaceOf(bundle)
@@ -205,8 +210,8 @@ func (s *State) blameNamespace(out *Outcome, at int64) {
 	s.setNamespace(name, n, at)
 }
 
-// stoppedTraffic reports whether a move left a subscription without consumers, or a good part of its topics without
-// producers. Fewer absent clients than that have probably left by themselves.
+// stoppedTraffic reports whether a move left a subscription without consumers, or left topics without producers that
+// had at least a fifth of the bundle's clients. Fewer absent clients than that have probably left by themselves.
 func stoppedTraffic(out *Outcome) bool {
 	const goodPart = 0.2 // of the bundle's clients
 	producers := 0
@@ -221,7 +226,7 @@ func stoppedTraffic(out *Outcome) bool {
 	return producers > 0 && float64(producers) >= goodPart*float64(out.Arrived+CountAbsent(out.Absent))
 }
 
-// acquit ends the probation that a namespace's fault has caused for some brokers.
+// acquit lifts the probation of some brokers if a namespace's fault has caused it.
 func (s *State) acquit(namespace string, brokers ...string) {
 	s.Faults = maps.Clone(s.Faults)
 	maps.DeleteFunc(s.Faults, func(id string, f Fault) bool {
@@ -229,8 +234,8 @@ func (s *State) acquit(namespace string, brokers ...string) {
 	})
 }
 
-// noteReconnects clears the namespaces whose clients were only slow. changed are the absences of a record from a time
-// in Unix ms, which State.Absent includes.
+// noteReconnects clears the fault of a namespace whose clients were only slow to reconnect, and remembers how long
+// they took. changed and at (Unix ms) are from a record that State.Absent already includes.
 func (s *State) noteReconnects(changed Absences, at int64) {
 	for _, a := range changed {
 		name := event.NamespaceOf(a.Bundle)

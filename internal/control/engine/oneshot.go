@@ -14,16 +14,16 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// PauseStands says that an operator paused all moves.
+// PauseStands reports an active pause.
 var PauseStands = plan.Code{ID: "PAUSE_STANDS",
 	Template: "moves are paused since {since} by {by}, until {until}: {reason}"}
 
-// atWork is how old the last plan of a leader is at most; with an older one it counts as gone.
+// atWork is the age of its last cycle from which a leader counts as gone.
 const atWork = 3 * Heartbeat
 
-// Orders is the state of a process that knows only what operators ordered and what holds at a time (Unix ms), the
-// faults, and what the strategy and the load model of a running leader remember. What a pause would block is
-// planned all the same.
+// Orders returns the part of a leader's state that a one-shot command plans with, at a time in Unix ms: the drains,
+// the pause, the faults and the move costs. While the leader is running, it also has the strategy's state, the load
+// model and the load reports. It has no queue and no cooldowns.
 func (s *State) Orders(now int64) State {
 	out := State{Drains: s.Drains, Expected: s.Expected, Faults: s.Faults, Costs: s.Costs.Current(now),
 		Guard: guard.State{Draining: s.guard().Draining, Back: s.Guard.Back, More: s.Guard.More, Lost: s.Guard.Lost}}
@@ -42,10 +42,11 @@ func (s *State) Orders(now int64) State {
 	return out
 }
 
-// Resting returns the plan of the newest cycle record if it moves nothing, else nil. Only a reader of the log knows it.
+// Resting returns the plan of the newest cycle record if it has no decisions and the cycle was not frozen, else nil.
+// Only Replay sets it.
 func (s *State) Resting() *plan.Plan { return s.resting }
 
-// Standing are the orders in force: the pause, and each broker that is drained.
+// Standing describes the active pause and drains.
 func (s *State) Standing() (out []plan.LeftOut) {
 	if p := s.Pause; p != nil {
 		until := "ballast resume"
@@ -71,7 +72,7 @@ func (o DrainOrder) Stands(broker string) plan.LeftOut {
 const (
 	// maxReports bounds the reports in a record, to about 40 kB. Commands estimate the load of any further brokers.
 	maxReports = 100
-	// reportsLife is how long after the leader's last record its reports are used: one heartbeat may be a little late.
+	// reportsLife is how long after the leader's last record its reports are used. It allows for a late heartbeat.
 	reportsLife = Heartbeat * 3 / 2
 )
 
@@ -91,7 +92,7 @@ type Report struct {
 	Topics  int64      `json:"topics"`
 }
 
-// fields returns the figures of load data in the order of a Report's.
+// fields returns pointers to the metrics of load data, in the order of a Report's arrays.
 func fields(d *event.BrokerLoadData) (resources [5]*event.ResourceUsage, traffic [4]*float64, summary [3]*float64) {
 	return [...]*event.ResourceUsage{event.CPU: &d.CPU, event.Memory: &d.Memory, event.DirectMemory: &d.DirectMemory,
 			event.BandwidthIn: &d.BandwidthIn, event.BandwidthOut: &d.BandwidthOut},
@@ -115,8 +116,8 @@ func (r *Report) Load() event.BrokerLoadData {
 	return d
 }
 
-// reportsOf returns the usable reports of a snapshot, which may be nil. Other brokers than Extensible ones answer a
-// request for their report, so theirs are left out.
+// reportsOf returns the usable reports of a snapshot, which may be nil. It omits Modular and Simple brokers, which a
+// command can ask for their report directly.
 func reportsOf(snap *balance.Snapshot) (reports []Report) {
 	for i := 0; snap != nil && i < len(snap.Brokers) && len(reports) < maxReports; i++ {
 		b := &snap.Brokers[i]
@@ -135,7 +136,7 @@ func reportsOf(snap *balance.Snapshot) (reports []Report) {
 		for i, x := range summary {
 			r.Summary[i] = float32(*x)
 		}
-		if finite(r.Limit[:]) && finite(slices.Concat(r.Usage[:], r.Traffic[:], r.Summary[:])) { // JSON has no others
+		if finite(r.Limit[:]) && finite(slices.Concat(r.Usage[:], r.Traffic[:], r.Summary[:])) { // JSON cannot encode NaN
 			reports = append(reports, r)
 		}
 	}
@@ -146,15 +147,17 @@ func finite[T float32 | float64](values []T) bool {
 	return !slices.ContainsFunc(values, func(x T) bool { return math.IsNaN(float64(x)) || math.IsInf(float64(x), 0) })
 }
 
-// HitsAsked is for how many cycles the condition of a strategy must have held before it acts, at most.
+// HitsAsked returns the highest number of consecutive cycles for which any strategy's condition must hold before it
+// acts.
 func HitsAsked(s *settings.Settings) int {
 	return int(max(s.LoadBalancerSheddingConditionHitCountThreshold+1, s.LoadBalancerAvgShedderHitCountLowThreshold,
 		s.LoadBalancerAvgShedderHitCountHighThreshold, 1))
 }
 
-// Preview shows in a single cycle what would be planned if the state of the cluster lasted: it plans on one look until
-// there is a plan, since strategies act only when their condition has held for a number of cycles. It says how many
-// that took. Orders are what operators ordered.
+// Preview returns what would be planned if the cluster stayed as observed, and how many cycles that took. Strategies
+// act only when their condition has held for several cycles, so it repeats the observation until there is a plan, at
+// most HitsAsked times. orders is the result of State.Orders. A pause in it does not keep the guard from allowing
+// moves.
 func Preview(o Options, x Looked, orders State) (*Cycle, int) {
 	e, most := New(o), HitsAsked(x.Look.Snapshot.Settings)
 	orders.Seed = e.state.Seed

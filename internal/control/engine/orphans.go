@@ -87,7 +87,8 @@ func admitOrphans(p *planning) {
 
 func reassigns(t Task) bool { return t.Decision.Is(plan.Reassignment) }
 
-// beginOrphans begins all queued reassignments, unless an operator has limited the moves in flight.
+// beginOrphans starts all queued reassignments, unless an operator has limited the moves in flight. They do not count
+// towards the rate limit.
 func (e *Engine) beginOrphans() {
 	limit := maxDecisions
 	if e.o.Limits.EvacuateAtOnce == 0 {

@@ -32,7 +32,7 @@ const (
 type Outage struct {
 	Since      int64   `json:"since,omitempty"`      // when the current one began; 0 = there is none
 	Last       int64   `json:"last,omitempty"`       // when one was last observed
-	CatchingUp bool    `json:"catchingUp,omitempty"` // the traffic has not settled since
+	CatchingUp bool    `json:"catchingUp,omitempty"` // one has been seen, and traffic has not settled since
 	Traffic    float64 `json:"traffic,omitempty"`    // recent peak of the cluster's bytes/s before it
 
 	NIC loadmodel.NICPrices `json:"nic,omitzero"` // no longer set; older recordings hold it
@@ -49,8 +49,8 @@ type Hold struct {
 	Trial bool        `json:"trial,omitempty"` // one move may test the health check
 }
 
-// withOutage takes in the health of an observation. It returns the observation without the failed checks if they are
-// disproved or on trial.
+// withOutage updates State.Outage and Local.Hold from an observation. It returns the observation without the failed
+// health checks if a trial move has disproved them or is due.
 func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 	if look == nil {
 		return nil
@@ -140,8 +140,9 @@ func (e *Engine) stoppedByOutage(d plan.Decision) plan.Reason {
 	return h.Why
 }
 
-// holdStill refuses the decisions that an outage stops. If a trial is due, the lightest move that can serve as one
-// runs: its new owner has to load topics for connected clients, which are not known to suffer more than a reconnect.
+// holdStill blocks the decisions that an outage stops. If a trial is due, it allows the suitable move with the least
+// throughput. A suitable move has traffic, so that its new owner must load topics, and no known cost beyond a
+// reconnect.
 func (e *Engine) holdStill(v guard.Verdict) guard.Verdict {
 	run, trial := v.Run, -1
 	due := e.local.Hold.Trial && len(e.state.Queue)+len(e.state.Begun) == 0
@@ -168,8 +169,8 @@ func (e *Engine) holdStill(v guard.Verdict) guard.Verdict {
 	return v
 }
 
-// noteTrial takes in the outcome of a move that was attempted. A trial succeeds only if topics were seen to load. A
-// bundle that is left unserved ends the trust that an earlier trial has earned.
+// noteTrial updates Trial from the outcome of a move that waived the health check. A trial succeeds only if topics
+// were seen to load. Any such move that leaves its bundle unserved overturns an earlier success.
 func (o *Outage) noteTrial(out *Outcome) {
 	switch {
 	case !out.Decision.Waives(plan.DespiteHealth) || o.CheckWorks:
@@ -180,7 +181,7 @@ func (o *Outage) noteTrial(out *Outcome) {
 	}
 }
 
-// planInOutage plans what is left to plan in an outage: nothing, or the moves from which a trial is chosen.
+// planInOutage does not balance, unless a trial is due: it then plans the moves from which holdStill chooses one.
 func (e *Engine) planInOutage(p *planning) {
 	if e.local.Hold.Trial {
 		e.rebalance(p)

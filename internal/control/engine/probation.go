@@ -18,7 +18,7 @@ import (
 type Fault struct {
 	Bundle string `json:"bundle"`
 	At     int64  `json:"at"`    // Unix ms
-	Times  int    `json:"times"` // how many probations it has had
+	Times  int    `json:"times"` // how many backoffs it has caused; each doubles the next
 	// Unreachable means that the broker loaded the bundle, but its clients could not reach it.
 	Unreachable bool `json:"unreachable,omitempty"`
 	// Failing means that the broker was evacuated, and Bundle left it.
@@ -26,7 +26,7 @@ type Fault struct {
 }
 
 const (
-	firstProbation = time.Minute // short, because the cause may not be this broker; it doubles with each further fault
+	firstProbation = time.Minute // short, because the cause may not be this broker
 	// firstUnreachable is longer, because the cause is certain and every retry interrupts clients.
 	firstUnreachable = 10 * time.Minute
 	// firstFailing lies between them: the cause is certain, but a restarted neighbor or a raised quota ends it.
@@ -43,7 +43,8 @@ func (f Fault) backoff(first time.Duration) int64 {
 	return f.At + min(first<<min(max(f.Times-1, 0), 9), longestBackoff).Milliseconds()
 }
 
-// again returns the fault after another move has shown it at a time in Unix ms. Moves that failed together count once.
+// again returns the fault after another move has shown it at a time in Unix ms. Times grows only once the backoff has
+// ended, so that moves that failed together count once.
 func (f Fault) again(bundle string, at int64, first time.Duration) Fault {
 	if at >= f.backoff(first) {
 		f.Times++
@@ -65,15 +66,15 @@ func (f Fault) firstProbation() time.Duration {
 // until is when the broker can receive bundles again, in Unix ms.
 func (f Fault) until() int64 { return f.backoff(f.firstProbation()) }
 
-// noteFault takes in an outcome at a time in Unix ms.
+// noteFault puts the broker that an outcome names as faulty on probation, at a time in Unix ms.
 func (s *State) noteFault(out *Outcome, at int64) {
 	if out.Faulty != "" {
 		s.blame(out.Faulty, Fault{Unreachable: out.Unreachable}, out.Decision.Bundle, at)
 	}
 }
 
-// blame puts a broker on probation for a kind of fault. One of another kind that is in force stays, unless it is
-// shorter.
+// blame puts a broker on probation for a kind of fault. If a probation of another kind is in force, the kind with the
+// longer initial probation applies.
 func (s *State) blame(broker string, kind Fault, bundle string, at int64) {
 	faults := map[string]Fault{}
 	maps.Copy(faults, s.Faults)
@@ -85,7 +86,7 @@ func (s *State) blame(broker string, kind Fault, bundle string, at int64) {
 	faults[broker], s.Faults = f.again(bundle, at, f.firstProbation()), faults
 }
 
-// probation returns a broker's probation at a time in Unix ms. Its restart ends that.
+// probation returns a broker's probation at a time in Unix ms. A restart of the broker ends it.
 func (s *State) probation(b *balance.Broker, now int64) balance.Probation {
 	f := s.Faults[b.ID]
 	if now >= f.until() || b.StartedAt > f.At {
@@ -140,13 +141,14 @@ func (e *Engine) skipMovesToFaulty(out Outcome) {
 	}
 }
 
-// A bundle can come to a broker that clients cannot reach without a check that would take it back: as an orphan, by
-// Pulsar's choice, or as a canary whose leader has failed. It leaves once a canary has shown the fault.
+// A bundle can end up on a broker that clients cannot reach, with no client check to return it: as an orphan, by
+// Pulsar's own assignment, or as a canary whose leader has failed. Once a canary has shown the fault, a rescue moves
+// it away.
 
-// mostRescues is how many bundles of a broker one cycle looks for a destination for.
+// mostRescues limits the rescues that one cycle tries to plan for a broker.
 const mostRescues = 16
 
-// planRescues plans those moves. The mover skips one if it finds clients connected after all.
+// planRescues plans the rescues. The mover skips one if it finds clients connected after all.
 func (e *Engine) planRescues(p *planning) {
 	if e.o.Manager == nil || p.Review != nil || p.looked.Yielded {
 		return
@@ -164,8 +166,9 @@ func (e *Engine) planRescues(p *planning) {
 	}
 }
 
-// stranded returns the bundles without clients on a broker that is unreachable, unless clients have reached one that
-// has come since. It leaves out those that are moving, or that must not.
+// stranded returns the bundles without clients on a broker that is on probation as unreachable, except those that are
+// moving or must not move. It returns none if a bundle that arrived after the fault has clients, who evidently reach
+// the broker.
 func (e *Engine) stranded(snap *balance.Snapshot, broker int) (bundles []string) {
 	source := &snap.Brokers[broker]
 	if _, drained := e.state.Drains[source.ID]; drained || !e.state.probation(source, snap.Now).Unreachable {

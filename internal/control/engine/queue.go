@@ -11,8 +11,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
-// begin begins the decisions of the queue that there is room for: as many at once as the guard's pace allows, and
-// never two of one bundle. What may not be begun any more has an outcome, too.
+// begin skips the queued tasks that are no longer allowed, and starts those that can start. Orphans, unloads of single
+// topics and the relief of waiting clients go first, under limits of their own. The other tasks follow within the
+// guard's concurrency and the rate limit. No bundle ever has two tasks in flight.
 func (e *Engine) begin() {
 	if e.o.Mode != Govern {
 		return
@@ -39,7 +40,7 @@ func (e *Engine) begin() {
 	}
 }
 
-// start begins one queued task, alone or together with the others that leave its source in this step.
+// start records the intent of a queued task and hands it to the mover. together sets Move.Together.
 func (e *Engine) start(t Task, together bool) {
 	t = e.withClientCheck(t)
 	key := e.emit(Record{Kind: KindIntent, Cycle: t.Cycle, Decision: &t.Decision, Limit: e.o.Lease.Milliseconds()})
@@ -52,8 +53,9 @@ func (e *Engine) start(t Task, together bool) {
 	e.pace = e.pace.Add(time.Duration(e.o.Limits.Pause(t.Decision)) * time.Millisecond)
 }
 
-// next returns the index of the queued task that begins next, or -1. Relief goes first, except before a drain with a
-// deadline. It has one more slot than other moves, and a further one whenever that is taken by an overdue move.
+// next returns the index of the queued task to start next, or -1. Pressing tasks and drains with a deadline go first,
+// in the order of the queue. A pressing task can exceed width, up to the configured maximum, if no other relief is in
+// flight or all of that is overdue.
 func (e *Engine) next(width int) int {
 	relieving := func(o Task) bool { return e.urgent(o) && !o.Decision.Evacuates() && !e.overdue(o) }
 	_, flying := e.inFlight()
@@ -77,9 +79,10 @@ func (e *Engine) next(width int) int {
 	return slices.IndexFunc(e.state.Queue, ready)
 }
 
-// fits says whether a decision may be begun beside those that are under way. A broker gives one bundle at a time, and
-// takes one: its clients wait least that way. It is sent its smallest one first, as one that has just started takes its
-// time. The light bundles of a drain are exempt, and a pressing task waits only for some moves.
+// fits reports whether a task can start beside those in flight. Clients wait least if a broker sheds one bundle at a
+// time and receives one at a time. A broker that has just started loads slowly, so each destination first receives the
+// queued bundle with the fewest topics. The light bundles of a drain are exempt from both rules, and a pressing task
+// waits only as holdsUp says.
 func (e *Engine) fits(t Task, pressing bool) bool {
 	d := t.Decision
 	if e.state.underWay(d.Bundle) || e.awaitsCanary(t) {
@@ -103,14 +106,15 @@ func (e *Engine) fits(t Task, pressing bool) bool {
 	return d.Destination == "" || e.taken[d.Destination] || !slices.ContainsFunc(e.state.Queue, smaller)
 }
 
-// queued reports whether a task is still in the queue. It can have been skipped with its group or a rival.
+// queued reports whether a task from a copy of the queue is still queued, assuming that the caller has not ended it.
+// Skipping one task can skip others: the rest of its group, and those whose rival it is.
 func (e *Engine) queued(t Task) bool {
 	return t.Decision.Group == "" && e.local.Rivals == nil || slices.ContainsFunc(e.state.Queue, func(o Task) bool {
 		return o.Cycle == t.Cycle && o.Decision.Bundle == t.Decision.Bundle
 	})
 }
 
-// The most traffic of a light bundle, in plus out.
+// The maximum traffic of a light bundle, in plus out.
 const (
 	lightMessages = 10      // per second
 	lightBytes    = 100_000 // per second
@@ -145,7 +149,7 @@ func (e *Engine) checkInherited(look *cluster.Look) {
 	}
 }
 
-// ended takes in what came of a move.
+// ended records the outcome of a move in flight. It ignores one whose intent is unknown.
 func (e *Engine) ended(x Ended) {
 	i := slices.IndexFunc(e.state.Begun, func(t Task) bool { return t.Key == x.Key })
 	if i < 0 {
@@ -170,13 +174,14 @@ func (e *Engine) ended(x Ended) {
 	}
 }
 
-// strayed reports whether a bundle with a destination has ended on a third broker, also on its way back.
+// strayed reports whether a move with a destination has left its bundle on a third broker, even while returning it.
 func (o Outcome) strayed() bool {
 	d := o.Decision
 	return d.Destination != "" && o.Owner != "" && o.Owner != d.Source && o.Owner != d.Destination
 }
 
-// conclude ends a task. If its bundle has not left, the rest of its group is skipped.
+// conclude ends a task with an outcome. If its bundle has not moved, the tasks that depend on it are skipped: the rest
+// of its group, and those whose rival it is.
 func (e *Engine) conclude(t Task, out Outcome) {
 	e.logOutcome(t, out)
 	if out.Moved() || out.Result == Unknown {
@@ -195,7 +200,7 @@ func (e *Engine) conclude(t Task, out Outcome) {
 	}
 }
 
-// logOutcome writes an outcome down. A cycle whose last one it is has ended.
+// logOutcome records an outcome, and ends its cycle if it was the last one.
 func (e *Engine) logOutcome(t Task, out Outcome) {
 	e.emit(Record{Kind: KindOutcome, Cycle: t.Cycle, Of: t.Key, Outcome: &out})
 	e.last = e.now
@@ -211,7 +216,7 @@ func (e *Engine) logOutcome(t Task, out Outcome) {
 		clear(e.taken)
 	}
 	c := e.cycles[t.Cycle]
-	if c == nil || out.Result == Unknown { // that one comes again
+	if c == nil || out.Result == Unknown { // an Unknown task is queued again
 		return
 	}
 	c.Outcomes = append(c.Outcomes, out)
@@ -221,16 +226,15 @@ func (e *Engine) logOutcome(t Task, out Outcome) {
 	}
 }
 
-// clocksApart is how far the clocks of two processes may be apart for what one of them planned to be carried out by the
-// other.
+// clocksApart is the clock skew up to which a leader executes the moves that another process planned.
 const clocksApart = 5 * time.Second
 
 // manualLife is how long a manual move may stay queued under the leader that accepted it. Nothing plans it again, and
 // unloading a large namespace takes time.
 const manualLife = time.Hour
 
-// halted says why a decision may not be begun now, "" if it may. What an operator orders is done during a pause, too,
-// but not during the back-off after moves that ended badly.
+// halted returns why a queued task must be skipped, or "". Drains and manual operations run during a pause, but not
+// during a backoff, unless they have a deadline.
 func (e *Engine) halted(t Task) string {
 	if why := e.revoked(t.Decision); why != "" {
 		return why
@@ -249,7 +253,7 @@ func (e *Engine) halted(t Task) string {
 		return why.Code + ": " + why.Text
 	}
 	if why := guard.DefersBalancing(e.state.Guard, e.now.UnixMilli()); !why.IsZero() && e.optional(t) &&
-		t.Made < e.state.Guard.Pace.At { // the guard has judged later ones
+		t.Made < e.state.Guard.Pace.At { // the guard has already applied this to later plans
 		return why.Code + ": " + why.Text
 	}
 	for _, id := range e.drained() {
@@ -262,8 +266,8 @@ func (e *Engine) halted(t Task) string {
 	if t.Decision.Is(plan.Manual) && t.Cycle > e.local.Inherited {
 		life = max(life, manualLife)
 	}
-	// Requests that hang must not let a plan be carried out that is from long ago. What comes from the future was planned
-	// by another clock: how old it is cannot be told.
+	// Requests that hang can delay the queue until its plan is outdated. A plan from the future was timed by another
+	// process's clock, so its age is unknown.
 	switch age := e.now.Sub(time.UnixMilli(t.Made)); {
 	case e.o.PlanLife <= 0:
 	case age > life:
@@ -275,7 +279,8 @@ func (e *Engine) halted(t Task) string {
 	return ""
 }
 
-// revoked says why an operator does not want a decision any more, "" if nobody said so.
+// revoked returns why a decision is no longer wanted, or "". The causes are a pause, the start or end of a drain, and
+// a leader that executes only manual operations.
 func (e *Engine) revoked(d plan.Decision) string {
 	if p := e.state.Pause; p != nil && admission.Applies(admission.NoPause, d) {
 		return "paused: " + p.Reason
@@ -292,7 +297,7 @@ func (e *Engine) revoked(d plan.Decision) string {
 	return ""
 }
 
-// halt has nothing further asked about what is under way and not wanted any more.
+// halt tells the mover to send no further requests for the revoked moves that this leader has in flight.
 func (e *Engine) halt() {
 	for _, t := range e.state.Begun {
 		if why := e.revoked(t.Decision); why != "" && e.flying[t.Key] {
@@ -310,10 +315,10 @@ func (e *Engine) skipMovesOn(broker, condition string, obsolete func(Task) bool)
 	}
 }
 
-// relieves reports whether the strategy declared a decision to be against overload.
+// relieves reports whether a decision was planned as urgent: against an overload, or for clients that are waiting.
 func relieves(d plan.Decision) bool { return d.Purpose().Urgency != plan.Routine }
 
-// urgent reports whether a strategy's task, or its group, relieves a broker that is or will be overloaded.
+// urgent reports whether an automatic task, or its group, relieves a broker that is or will be overloaded.
 func (e *Engine) urgent(t Task) bool {
 	helps := func(d plan.Decision) bool {
 		return relieves(d) || d.Action != plan.Split && slices.Contains(e.local.Overloaded, d.Source)
@@ -323,7 +328,7 @@ func (e *Engine) urgent(t Task) bool {
 		(slices.ContainsFunc(e.state.Queue, partner) || slices.ContainsFunc(e.state.Begun, partner)))
 }
 
-// optional reports whether a task serves balance alone.
+// optional reports whether a task only improves balance.
 func (e *Engine) optional(t Task) bool {
 	return !t.Decision.Ordered() && !e.urgent(t) && !t.Decision.Is(plan.Remedy)
 }
@@ -331,7 +336,8 @@ func (e *Engine) optional(t Task) bool {
 // replaceable reports whether a queued task gives way to relief or a drain. One that an operator approved does not.
 func (e *Engine) replaceable(t Task) bool { return e.optional(t) && !e.o.Review }
 
-// dropReplaceable skips the queued moves for balance to a broker, or with "" to any. They were planned for other loads.
+// dropReplaceable skips the queued balancing moves to a broker, or with "" to any broker. Callers use it when the
+// loads that those moves were planned for no longer apply.
 func (e *Engine) dropReplaceable(to, why string) {
 	for _, t := range slices.DeleteFunc(slices.Clone(e.state.Queue), func(t Task) bool { return !e.replaceable(t) }) {
 		if e.queued(t) && (to == "" || t.Decision.Destination == to) {
@@ -351,8 +357,8 @@ func (e *Engine) overdue(o Task) bool { return e.now.Sub(time.UnixMilli(o.At)) >
 
 func (e *Engine) overdueCanary(o Task) bool { return isCanary(o) && e.overdue(o) }
 
-// withPrerequisites extends a choice of tasks to those that the chosen ones are waiting for: the moves that make their
-// room, and the canaries of their destinations.
+// withPrerequisites extends a selection of tasks to those that the selected ones are waiting for: the moves that free
+// headroom on their destinations, and those destinations' canaries.
 func (e *Engine) withPrerequisites(chosen func(Task) bool) func(Task) bool {
 	full, untried := map[string]bool{}, map[string]bool{}
 	for _, t := range e.state.Queue {
@@ -375,8 +381,9 @@ func (e *Engine) pressing() func(Task) bool {
 	})
 }
 
-// holdsUp reports whether a pressing task waits for a move in flight on one of its brokers. Beyond overdueAfter, it
-// waits only for an earlier step of its own source's relief. It does not wait for an evacuation to its destination.
+// holdsUp reports whether the pressing task t waits for o, a move in flight on one of its brokers. Beyond
+// overdueAfter, it waits only for an earlier step of its own source's relief. It does not wait for an evacuation to
+// its destination.
 func (e *Engine) holdsUp(o, t Task) bool {
 	if o.Decision.Source != t.Decision.Source {
 		return !e.overdue(o) && !o.Decision.Evacuates()
@@ -384,8 +391,9 @@ func (e *Engine) holdsUp(o, t Task) bool {
 	return !e.overdue(o) || relieves(o.Decision) && !isCanary(o) && e.now.Sub(time.UnixMilli(o.At)) < stalledAfter
 }
 
-// freeRelief skips the pressing moves that are waiting for an overdue one, which may be taken back: their destination's
-// canary, or the move that makes their room. This cycle plans its relief without those destinations.
+// freeRelief keeps a relief from waiting behind an overdue move, whose bundle may yet be returned. It skips the
+// pressing tasks that are waiting for such a move, either their destination's canary or the move that frees their
+// headroom. It adds those destinations to p.closed, so that this cycle plans the relief without them.
 func (e *Engine) freeRelief(p *planning) {
 	if e.o.Review || len(e.local.Overloaded)+len(failing(p.Snapshot)) == 0 {
 		return

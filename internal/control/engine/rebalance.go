@@ -26,7 +26,7 @@ func (e *Engine) rebalance(p *planning) {
 	p.snap = LeavingPinned(p.snap)
 	snap := p.snap.Undrained(e.drained())
 	moves := e.local.Splits.Moves(snap)
-	if active && len(moves) == 0 && e.o.Limits.StrategyDamps { // Pulsar's strategies do this as Pulsar does
+	if active && len(moves) == 0 && e.o.Limits.StrategyDamps { // Pulsar's strategies keep Pulsar's behavior
 		moves = drain.Failback(p.snap, p.policies, e.drained(), len(e.maintenance(p.Snapshot, p.Drains)) > 0)
 	}
 	if active && len(moves) > 0 && len(e.check(p.seen, moves, p.policies).Run) > 0 {
@@ -52,13 +52,13 @@ func (e *Engine) rebalance(p *planning) {
 	}
 }
 
-// even has the strategy plan, unless a plan is awaiting review. During maintenance it only relieves overload: any other
-// move would have to be made again when the brokers return.
+// even has the strategy plan, unless a plan is awaiting approval. During maintenance it only relieves overload,
+// because any other move would have to be made again when the brokers return.
 func (e *Engine) even(p *planning) {
 	if e.o.Manager == nil {
 		return
 	}
-	before := e.remembered() // also when nothing is planned: what was moved meanwhile must not pile up
+	before := e.remembered() // even without a plan, so that State.Moved does not pile up
 	if p.Review != nil {
 		return
 	}
@@ -84,11 +84,12 @@ func (e *Engine) even(p *planning) {
 	p.Plan = made
 }
 
-// PlannedWork is the outcome of a cycle in which nothing is balanced.
+// PlannedWork is the outcome of a cycle that defers balancing because of maintenance.
 var PlannedWork = plan.Code{ID: "PLANNED_WORK",
 	Template: "balancing is deferred during maintenance: {brokers}"}
 
-// maintenance lists the brokers that balancing is waiting for. It does not wait for a broker that will not return.
+// maintenance describes what balancing is waiting for: brokers under maintenance, and clients that are catching up
+// after an outage. It does not wait for a broker that will not return.
 func (e *Engine) maintenance(snap *balance.Snapshot, progress []Drained) []string {
 	st := e.state.guard()
 	for id, order := range e.state.Drains {
@@ -112,9 +113,9 @@ func (e *Engine) maintenance(snap *balance.Snapshot, progress []Drained) []strin
 	return away
 }
 
-// leaving returns the brokers that balancing leaves out, in order: the drained ones, and those that a recent
-// decommission names as the next to go. Those would otherwise be filled, because the drain gives them nothing. One that
-// is overloaded stays in, so that it is relieved.
+// leaving returns the sorted ids of the brokers that balancing excludes: the draining ones, the failing ones, and
+// those that a recent decommission names as the next to be removed. Balancing would otherwise fill the latter, because
+// the drain gives them nothing. One of them that is overloaded stays included, so that it is relieved.
 func (e *Engine) leaving(snap *balance.Snapshot) []string {
 	ids, model := e.drained(), sync.OnceValue(func() *loadmodel.Model { return loadmodel.Of(snap) })
 	for _, order := range e.state.Drains {
@@ -132,8 +133,8 @@ func (e *Engine) leaving(snap *balance.Snapshot) []string {
 	return slices.Compact(ids)
 }
 
-// overloadedInMaintenance reports whether a serving broker is overloaded and the drains are out of the way: each has
-// moved what it can. Just after an outage, an overload of all brokers does not count: it is their clients' backlog.
+// overloadedInMaintenance reports whether a serving broker is overloaded and every drain has moved what it can. Just
+// after an outage, an overload of all brokers does not count, because it is their clients' backlog.
 func (e *Engine) overloadedInMaintenance(p *planning) bool {
 	if slices.ContainsFunc(p.Drains, func(d Drained) bool { return d.Leave > len(d.Stuck) }) {
 		return false
@@ -147,7 +148,8 @@ func (e *Engine) overloadedInMaintenance(p *planning) bool {
 	return overloaded && room
 }
 
-// inMaintenance marks a copy of the strategy's snapshot. Brokers that are restarting count as drained, not as lost.
+// inMaintenance returns a copy of a snapshot with Maintenance set, which asks the strategy to relieve only overload.
+// Pulsar's strategies ignore that. Brokers that are restarting after a drain count as drained, not as lost.
 func (e *Engine) inMaintenance(snap *balance.Snapshot) *balance.Snapshot {
 	marked := *snap
 	marked.Maintenance = true
@@ -159,8 +161,8 @@ func (e *Engine) inMaintenance(snap *balance.Snapshot) *balance.Snapshot {
 	return &marked
 }
 
-// shed has a plan of the strategy. Its randomness follows from the seed and from how many plans there were before, so
-// that a leader that goes on with the log draws what the one before would have drawn.
+// shed asks the strategy for a plan. Its random source depends only on State.Seed and State.Draws, so that the next
+// leader draws the numbers that this one would have drawn.
 func (e *Engine) shed(snap *balance.Snapshot, st balance.State, trace *plan.Trace) (plan.Plan, balance.State) {
 	if e.local.Preview {
 		marked := *snap
@@ -169,20 +171,22 @@ func (e *Engine) shed(snap *balance.Snapshot, st balance.State, trace *plan.Trac
 	return e.o.Manager.Shed(snap, st, rand.New(rand.NewPCG(e.state.Seed, uint64(e.state.Draws))), trace)
 }
 
-// replans is how often a plan is made again at most.
+// replans limits how often planAround plans again in one cycle.
 const replans = 5
 
-// planAround has the strategy plan, and again, from its state before, while the guard refuses single bundles: one that
-// is too big to move would keep all others where they are, in every cycle, and one that rests would leave a gap in the
-// plan. Each new plan leaves them where they are. It returns the plan of which most may run; the refusals that it was
-// made around are kept for the verdict.
+// planAround has the strategy plan around the bundles that the guard blocks. Otherwise a bundle that cannot move would
+// be chosen in every cycle and keep all others in place, and one in cooldown would leave a gap in the plan.
+//
+// While the guard refuses further bundles (guard.ScopeBundle), it adds them to Stays and plans again from the same
+// strategy state. It returns the plan with the most allowed moves. If the moves are interdependent, it prefers the
+// latest plan to an earlier one with allowed moves. p.around keeps the refusals that led to the plan, for the verdict.
 func (e *Engine) planAround(p *planning, snap *balance.Snapshot, before balance.State) (made plan.Plan) {
 	around := *snap
 	around.Stays = map[string]bool{}
 	maps.Copy(around.Stays, snap.Stays)
 	entries := slices.Clip(p.trace.Entries)
 	var refused []guard.Refusal
-	// Where the strategy judges gain itself, nothing would stop half of a swap: a plan with gaps must not run.
+	// If the strategy checks gain itself, the guard would not stop half of a swap, so a plan with gaps must not run.
 	most, interdependent := 0, e.o.Limits.StrategyDamps
 	for again := 0; ; again++ {
 		if interdependent && again == replans {
@@ -212,7 +216,7 @@ func (e *Engine) planAround(p *planning, snap *balance.Snapshot, before balance.
 	}
 }
 
-// remembered is what the strategy remembers, with what was done since it planned last.
+// remembered returns the strategy's state, after reporting State.Moved to the strategy and clearing that.
 func (e *Engine) remembered() balance.State {
 	st := e.memory
 	if st == nil {
@@ -225,8 +229,8 @@ func (e *Engine) remembered() balance.State {
 	return st
 }
 
-// recall reads what the strategy of the leader before remembered. It says why that cannot be used, "" if it can, or
-// there is none.
+// recall restores the strategy's state from the previous leader's checkpoint. It returns why that state is unusable,
+// or "" if it was restored or there is none.
 func (e *Engine) recall() string {
 	s := &e.state
 	if e.o.Manager == nil || s.Strategy == "" {
@@ -252,10 +256,10 @@ func (e *Engine) recall() string {
 	return ""
 }
 
-// keep writes what the strategy remembers into the state.
+// keep encodes the strategy's state into State.Memory, for a checkpoint.
 func (e *Engine) keep() {
 	if e.memory == nil {
-		return // it has not planned yet: what the leader before left stays
+		return // it has not planned yet, so the previous leader's state stays
 	}
 	b, err := json.Marshal(e.memory)
 	s := &e.state
@@ -264,7 +268,7 @@ func (e *Engine) keep() {
 	}
 }
 
-// OnReports makes a load manager plan for a cluster without the Extensible one: its plans name the brokers that are
+// OnReports adapts a load manager to a Modular or Simple cluster. Its plans name the brokers whose load reports are
 // stale.
 func OnReports(m balance.Manager) balance.Manager { return &onReports{m} }
 
@@ -291,7 +295,7 @@ func (m *onReports) Shed(snap *balance.Snapshot, state balance.State, rnd balanc
 			trace.Skip("", b.ID, "", b.Stale)
 		}
 	}
-	// As its Update does, which runs in the views: what is remembered of brokers that are gone is forgotten.
+	// The manager's Update runs in the views, not on this state, so departed brokers are dropped here.
 	if st, ok := next.(brokerMemory); ok && next != state {
 		st.BrokersChanged(snap.BrokerIDs())
 	}

@@ -21,16 +21,16 @@ type Kind string
 
 // The kinds of records.
 const (
-	KindLeader  Kind = "leader"  // a process leads from now on, or does no longer
+	KindLeader  Kind = "leader"  // a process becomes the leader, or stops being it
 	KindPlan    Kind = "plan"    // what one cycle planned, or why it planned nothing
-	KindIntent  Kind = "intent"  // what is about to be done
-	KindOutcome Kind = "outcome" // what came of it
-	KindPause   Kind = "pause"   // nothing is done from now on, or something again
-	KindReview  Kind = "review"  // what became of a plan that waited for an operator
-	KindCommand Kind = "command" // what an operator asked for, and the answer
-	KindClients Kind = "clients" // what became of clients that had not reconnected after a move
+	KindIntent  Kind = "intent"  // a decision is about to be executed
+	KindOutcome Kind = "outcome" // how a decision ended
+	KindPause   Kind = "pause"   // a pause begins or ends
+	KindReview  Kind = "review"  // a plan was approved, discarded or withdrawn
+	KindCommand Kind = "command" // an operator's command, and the answer
+	KindClients Kind = "clients" // changes among the clients that had not reconnected after a move
 
-	KindIncident Kind = "incident" // a version of an incident; it is written beside the engine
+	KindIncident Kind = "incident" // a version of an incident; not written by the engine
 	KindSeen     Kind = "seen"     // moves that Ballast has not made, in LeftOut; likewise
 )
 
@@ -50,8 +50,8 @@ type Record struct {
 	At       int64  `json:"at"`              // Unix ms by the writer's clock
 	Instance string `json:"instance"`        // the writer
 	Epoch    int64  `json:"epoch,omitempty"` // grows with every leader; 0 = written by a process that does not lead
-	Seq      int64  `json:"seq,omitempty"`   // counts the records of one writer from 1
-	Cycle    int64  `json:"cycle,omitempty"` // counts on from leader to leader
+	Seq      int64  `json:"seq,omitempty"`   // numbers the records of one writer, from 1
+	Cycle    int64  `json:"cycle,omitempty"` // the numbering continues across leaders
 	Mode     Mode   `json:"mode,omitempty"`
 
 	Leader *Leadership `json:"leader,omitempty"`
@@ -59,24 +59,24 @@ type Record struct {
 	// Unchanged marks a heartbeat: a cycle that repeats an earlier one, with counts in place of lists.
 	Unchanged bool `json:"unchanged,omitempty"`
 
-	Missing       []string       `json:"missing,omitempty"` // registered brokers that were not heard
+	Missing       []string       `json:"missing,omitempty"` // registered brokers that have not reported
 	Frozen        []plan.Reason  `json:"frozen,omitempty"`  // why nothing could be decided
 	Blind         []plan.Reason  `json:"blind,omitempty"`   // why the load data cannot be trusted
 	Plan          *plan.Plan     `json:"plan,omitempty"`
 	DecisionsMore int            `json:"decisionsMore,omitempty"` // how many decisions the plan has beyond those listed
-	Verdict       *guard.Verdict `json:"verdict,omitempty"`       // what of the plan may run
+	Verdict       *guard.Verdict `json:"verdict,omitempty"`       // which decisions the guard allowed
 	RefusedMore   int            `json:"refusedMore,omitempty"`   // how many were refused beyond those listed
-	SlowedMore    int            `json:"slowedMore,omitempty"`    // how much is slowed or rests beyond what is listed
-	Drains        []Drained      `json:"drains,omitempty"`        // how far the standing drains are
-	Harm          *guard.Harm    `json:"harm,omitempty"`          // what clients see of the brokers
-	LeftOut       []plan.LeftOut `json:"leftOut,omitempty"`       // what was looked at and passed over
+	SlowedMore    int            `json:"slowedMore,omitempty"`    // entries of Verdict.Slowed beyond those listed
+	Drains        []Drained      `json:"drains,omitempty"`        // the progress of the active drains
+	Harm          *guard.Harm    `json:"harm,omitempty"`          // client impact, from the brokers' metrics
+	LeftOut       []plan.LeftOut `json:"leftOut,omitempty"`       // bundles and brokers that were passed over, with reasons
 	LeftOutMore   int            `json:"leftOutMore,omitempty"`   // how many more there were
 	Reports       []Report       `json:"reports,omitempty"`       // of a heartbeat; a checkpoint has them in its State
 
 	Decision *plan.Decision `json:"decision,omitempty"` // of an intent
-	// ms from At after which the request of an intent is not sent any more
+	// Limit is how long after At an intent's request can still be sent, in ms.
 	Limit   int64    `json:"limit,omitempty"`
-	Of      string   `json:"of,omitempty"` // key of the intent that an outcome answers
+	Of      string   `json:"of,omitempty"` // key of an outcome's intent; "" = the decision was never started
 	Outcome *Outcome `json:"outcome,omitempty"`
 
 	Pause   *Pause   `json:"pause,omitempty"`
@@ -88,25 +88,26 @@ type Record struct {
 
 	Incident *incident.Incident `json:"incident,omitempty"`
 
-	State *State `json:"state,omitempty"` // what the leader knows after this record; a next one goes on from there
+	// State makes the record a checkpoint: it is the leader's state after this record.
+	State *State `json:"state,omitempty"`
 }
 
-// Leadership says that a process begins to lead, or ends.
+// Leadership records the start or the end of a process's term as leader.
 type Leadership struct {
 	What   string `json:"what"`             // leads, steps-down, stops
 	Why    string `json:"why,omitempty"`    // why it ends
-	After  int64  `json:"after,omitempty"`  // epoch of the leader before
-	Memory string `json:"memory,omitempty"` // why the strategy begins without what it remembered
+	After  int64  `json:"after,omitempty"`  // epoch of the previous leader
+	Memory string `json:"memory,omitempty"` // why the strategy's stored state could not be restored
 }
 
-// The ways of a leadership.
+// The values of Leadership.What.
 const (
 	Leads     = "leads"
 	StepsDown = "steps-down"
 	Stops     = "stops"
 )
 
-// Pause is a time in which nothing is done.
+// Pause stops all automatic moves. Drains and manual operations still run.
 type Pause struct {
 	On     bool   `json:"on"` // false: it ends
 	Reason string `json:"reason"`
@@ -120,16 +121,16 @@ type Result string
 
 // The results of an action.
 const (
-	Done      Result = "done"      // the wanted owner was seen
+	Done      Result = "done"      // the intended owner was seen
 	Elsewhere Result = "elsewhere" // another broker owns the bundle now
 	Refused   Result = "refused"   // the cluster refused; nothing changed
 	Failed    Result = "failed"    // the request failed
 	TimedOut  Result = "timed-out" // no owner was seen in time
-	Skipped   Result = "skipped"   // not tried: the cluster changed since the plan, or somebody stopped it
+	Skipped   Result = "skipped"   // not attempted: the cluster has changed, or the move was revoked
 	Unknown   Result = "unknown"   // an earlier leader's request had no effect, and cannot have one any more
 )
 
-// Outcome is what came of one decision.
+// Outcome is how one decision ended.
 type Outcome struct {
 	Decision  plan.Decision `json:"decision"`
 	Result    Result        `json:"result"`
@@ -138,7 +139,7 @@ type Outcome struct {
 	Millis    int64         `json:"millis"`          // from the request to the end
 	Attempts  int           `json:"attempts"`        // requests that were sent
 	Why       string        `json:"why,omitempty"`
-	Inherited bool          `json:"inherited,omitempty"` // found by the leader after the one that acted
+	Inherited bool          `json:"inherited,omitempty"` // an earlier leader started the move
 
 	// Costs are what the checks before the move found, in this bundle or in others. They enter State.Costs.
 	Costs []balance.MoveCost `json:"costs,omitempty"`
@@ -162,20 +163,21 @@ type Outcome struct {
 	UnservedMillis int64 `json:"unservedMillis,omitempty"`
 }
 
-// Moved says whether the bundle is no longer where it was, wherever it is now.
+// Moved reports whether the bundle has left its source, for any broker, or was split. It is false for a decision about
+// a single topic.
 func (o Outcome) Moved() bool {
 	return (o.Result == Done || o.Result == Elsewhere) && o.Decision.Topic == ""
 }
 
-// Part is one of the bundles that a split made of another.
+// Part is one of the bundles that result from a split.
 type Part struct {
 	Bundle string `json:"bundle"`
-	Owner  string `json:"owner,omitempty"` // broker id; "" = nobody had asked for it when it was looked at
+	Owner  string `json:"owner,omitempty"` // broker id; "" = it had no owner yet
 }
 
-// Key is unique: brokers compact the topics of pulsar/system, and of two records with one key only the newer one stays.
-// A leader's keys are epoch and number; who does not lead has its name and the time in place of the epoch, as a name
-// can come back after a restart.
+// Key returns the record's message key. It must be unique, because brokers compact the topics of pulsar/system and
+// keep only the newest record per key. A leader's keys contain its epoch. Other writers use their name and the time
+// instead, because a name can recur after a restart.
 func (r Record) Key() string {
 	if r.Epoch > 0 {
 		return fmt.Sprintf("%d/%d/%s", r.Epoch, r.Seq, r.Kind)
@@ -195,8 +197,7 @@ func DecodeRecord(b []byte) (Record, error) {
 	return r.withTopicSources(storedSource), nil
 }
 
-// missing names what a record of its kind must have and this one has not. Kinds that are not known are left to the
-// reader.
+// missing returns the name of a required field that the record lacks, or "". Unknown kinds are left to the reader.
 func (r *Record) missing() string {
 	for _, x := range [...]struct {
 		kind Kind
@@ -237,8 +238,9 @@ func DecodeVersioned(topic string, b []byte, v any, version *int, newest int) er
 	return nil
 }
 
-// topicSource precedes the source of a topic's unload wherever a leader could execute that from the log. A release that
-// does not know Decision.Topic would unload the whole bundle. It now finds that the source is not the owner, and skips.
+// topicSource is a prefix for the stored Source of a decision about a single topic, wherever a leader could execute
+// that from the log. A release that does not know Decision.Topic would unload the whole bundle. With the prefix, it
+// finds that the source is not the owner, and skips the decision.
 const topicSource = "topic@"
 
 // EncodeRecord returns a record as the decision log stores it. DecodeRecord reverses it.
@@ -248,8 +250,8 @@ func EncodeRecord(r Record) ([]byte, error) {
 
 func storedSource(source string) string { return strings.TrimPrefix(source, topicSource) }
 
-// withTopicSources returns the record with other sources in the unloads of topics that have not ended. It changes
-// nothing in place.
+// withTopicSources returns a copy of the record with change applied to the Source of each decision about a single
+// topic that has not ended.
 func (r Record) withTopicSources(change func(string) string) Record {
 	one := func(d plan.Decision) plan.Decision {
 		if d.Topic != "" {
@@ -292,24 +294,24 @@ func mapped[T any](list []T, change func(T) T) []T {
 	return out
 }
 
-// Bounds of a record. Brokers refuse messages above 5 MiB, and who starts reads the whole log. What is carried out
-// cannot be left out of a record, as the next leader goes on with it: so there is a limit to what one cycle carries
-// out.
+// Size limits of a record. Brokers refuse messages above 5 MiB, and every process reads the whole log when it starts.
+// Most lists can be truncated, but not the allowed decisions, which the next leader must continue. These limits
+// therefore also bound what one cycle executes.
 const (
-	maxLeftOut   = 1000      // entries of a record
-	maxDecisions = 1000      // decisions, and refusals, of a record; decisions that one cycle carries out
-	maxDecided   = 512 << 10 // bytes of each list of these
-	maxListed    = 64 << 10  // bytes of the left-out entries of a record, and of what is slowed
-	maxMemory    = 512 << 10 // bytes of what a strategy remembers
-	maxGuard     = 1 << 20   // bytes of what the guard remembers
+	maxLeftOut   = 1000      // entries of LeftOut, and of Verdict.Slowed
+	maxDecisions = 1000      // planned, refused and allowed decisions, each
+	maxDecided   = 512 << 10 // bytes of each of those three lists
+	maxListed    = 64 << 10  // bytes of LeftOut, and of Verdict.Slowed
+	maxMemory    = 512 << 10 // bytes of the strategy's state
+	maxGuard     = 1 << 20   // bytes of the guard's state
 	maxCommand   = 512 << 10 // bytes of an operator's command, which its answer repeats
 )
 
-// CycleFull holds a decision back that the record of a cycle has no room for.
+// CycleFull defers a decision that does not fit into its cycle's record.
 var CycleFull = plan.Code{ID: "CYCLE_FULL",
 	Template: "deferred to the next cycle: a cycle executes at most {limit} decisions or {bytes} bytes of them"}
 
-// fit holds back what the record of a cycle has no room for.
+// fit refuses the allowed decisions that do not fit into a record, from the end of the list.
 func fit(v *guard.Verdict) {
 	size := 0
 	for i, d := range v.Run {
@@ -329,7 +331,7 @@ func fit(v *guard.Verdict) {
 	}
 }
 
-// sized is how many bytes a value takes in a record, with what separates it from the next.
+// sized returns the size of a value in a record, in bytes of JSON including a separator; 0 if it cannot be encoded.
 func sized(v any) int {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -338,7 +340,7 @@ func sized(v any) int {
 	return len(b) + 1
 }
 
-// bounded cuts the lists of a record to what is kept, and says how much is missing.
+// bounded returns the record with its lists truncated to their limits, and with the counts of the omitted entries.
 func (r Record) bounded() Record {
 	if r.Unchanged {
 		return r // it has only counts
@@ -358,7 +360,7 @@ func (r Record) bounded() Record {
 	return r
 }
 
-// cut is the first entries of a list, at most so many and of so many bytes, and how many more there are.
+// cut returns the longest prefix of a list within the limits on entries and bytes, and how many entries it omits.
 func cut[T any](list []T, most, bytes int) ([]T, int) {
 	size := 0
 	for i := range list {

@@ -10,11 +10,11 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/incident"
 )
 
-// Replay folds the decision log for a next leader, record by record in the order of the log.
+// Replay rebuilds a leader's State from the decision log, record by record in the order of the log.
 //
-// A record of a lower epoch than one before it comes from a leader that had lost the lock by then. It counts for
-// nothing: its intent was not acted on, as acting needs the lock after the intent is stored, and what came of an
-// earlier one the next leader finds out.
+// A record with a lower epoch than an earlier one comes from a deposed leader, and does not change the state. That is
+// safe because a leader confirms its lock after storing an intent and before acting on it: such an intent was never
+// executed. If the record is an outcome, the next leader finds that out again.
 type Replay struct {
 	Epoch int64 // the highest so far
 	State State
@@ -24,14 +24,15 @@ type Replay struct {
 
 	limits  guard.Limits
 	entries []entry          // of the log, oldest first
-	keys    map[string]bool  // of the entries
+	keys    map[string]bool  // exactly the keys of entries
 	newer   map[string]error // records of a newer version, by key
-	needed  string           // key of the newest checkpoint: from it on the log is needed
-	covered int64            // its sequence number, if it is of the highest epoch
+	needed  string           // key of the newest checkpoint; it and all later records must be kept
+	covered int64            // its Seq if it is from the highest epoch, else 0
 
 	incidents map[string]openIncident // by ID
 }
 
+// entry is what pruning and Answered need to know about a record.
 type entry struct {
 	key     string
 	at      int64 // Unix ms
@@ -40,14 +41,15 @@ type entry struct {
 	command string // id of the command that it answers
 }
 
-// NewReplay is that of an empty log. The limits are those of the leader that goes on from it.
+// NewReplay returns the replay of an empty log. lim are the limits of the leader that will continue from it.
 func NewReplay(lim guard.Limits) *Replay {
 	return &Replay{limits: lim, keys: map[string]bool{}, newer: map[string]error{},
 		incidents: map[string]openIncident{}}
 }
 
-// Apply takes in one message of the decision log; an empty payload removes the record of the key. A record that was
-// stored twice counts once. Malformed ones are skipped; for those of a newer version see Err.
+// Apply applies one message of the decision log. An empty payload is a tombstone, which removes the key's record from
+// the index without changing State. A duplicate counts once, and a malformed record is skipped. For records of a newer
+// version, see Err.
 func (p *Replay) Apply(key string, payload []byte) {
 	if len(payload) == 0 {
 		p.remove(key)
@@ -181,8 +183,8 @@ type openIncident struct {
 	incident.Incident
 }
 
-// noteIncident takes in the newest entry, which is a version of an incident. The version before it can be pruned, and
-// so can one that a deposed leader has written.
+// noteIncident handles the newest entry, which is a version of an incident. It marks the previous version for pruning,
+// or this one if a deposed leader wrote it.
 func (p *Replay) noteIncident(key string, r *Record) {
 	id, obsolete := r.Incident.ID, key
 	if r.Epoch >= p.Epoch {
@@ -216,7 +218,7 @@ type Retention struct {
 	Bytes   int
 }
 
-// DefaultRetention bounds what a process that starts has to read.
+// DefaultRetention limits how much a process has to read when it starts.
 var DefaultRetention = Retention{Age: 7 * 24 * time.Hour, Records: 100_000, Bytes: 64 << 20}
 
 // incidentAge is how many times Retention.Age incidents are kept. By default, that is as long as the load history.
@@ -248,9 +250,9 @@ func classOf(r *Record) class {
 	return classHistory
 }
 
-// Excess returns the keys of at most so many records to remove: expired ones, then by class and age until the log fits.
-// Checkpoints and incidents each get a quarter of the bytes at most. The newest checkpoint and everything after it
-// always stay.
+// Excess returns the keys of the records to remove, at most most: expired ones, then by class and age until the log
+// fits. Checkpoints and incidents each get a quarter of the bytes at most. The newest checkpoint and everything after
+// it always stay.
 func (p *Replay) Excess(now time.Time, r Retention, most int) (keys []string) {
 	var sizes [classes]int
 	records, size, superseded := len(p.entries), 0, 0

@@ -12,7 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// ReviewState is what became of a plan that an operator has to approve.
+// ReviewState is the state of a plan that needs an operator's approval.
 type ReviewState string
 
 // The states of a review.
@@ -20,10 +20,10 @@ const (
 	Waiting   ReviewState = "waiting"
 	Approved  ReviewState = "approved"
 	Discarded ReviewState = "discarded"
-	Withdrawn ReviewState = "withdrawn" // the cluster changed: the plan does not hold any more
+	Withdrawn ReviewState = "withdrawn" // the plan no longer applies
 )
 
-// Review is a plan that is carried out only when an operator approves it.
+// Review is a plan that is executed only if an operator approves it.
 type Review struct {
 	ID        string          `json:"id"` // epoch-cycle
 	State     ReviewState     `json:"state"`
@@ -35,12 +35,13 @@ type Review struct {
 	Why       string          `json:"why,omitempty"`
 }
 
-// AwaitsReview is the outcome of a cycle that plans nothing because an earlier plan waits.
+// AwaitsReview is the outcome of a cycle that does not balance because an earlier plan is awaiting approval.
 var AwaitsReview = plan.Code{ID: "AWAITS_REVIEW",
 	Template: "plan {id} ({decisions} decisions) has been waiting {seconds}s for ballast approve or discard"}
 
-// reviewed looks at the plan that waits: it waits on, and nothing else is planned; or the cluster has changed, and the
-// cycle plans anew.
+// reviewed checks the plan that is awaiting approval. If it no longer applies, it is withdrawn and this cycle plans
+// again. Otherwise it keeps waiting, and p.Review keeps the automatic planners from adding moves. It is not withdrawn
+// during a pause, when the guard blocks all of its moves.
 func (e *Engine) reviewed(p *planning) {
 	r := e.state.Review
 	if r == nil {
@@ -59,7 +60,7 @@ func (e *Engine) reviewed(p *planning) {
 		plan.N("seconds", (p.At-r.At)/1000))
 }
 
-// propose lets what the strategy wants wait, if plans have to be reviewed.
+// propose turns a cycle's allowed automatic decisions into a Review, if plans need approval.
 func (e *Engine) propose(cy *Cycle) {
 	waits := slices.DeleteFunc(slices.Clone(cy.Verdict.Run), plan.Decision.Ordered)
 	if !e.o.Review || e.o.Mode != Govern || cy.Review != nil || len(waits) == 0 {
@@ -69,7 +70,7 @@ func (e *Engine) propose(cy *Cycle) {
 		Brokers: cy.Snapshot.BrokerIDs()}
 }
 
-// changed says what keeps a plan from being carried out as it was reviewed, "" if nothing does.
+// changed returns why a plan can no longer be executed as it was reviewed, or "".
 func (e *Engine) changed(snap *balance.Snapshot, r *Review) string {
 	if ids := snap.BrokerIDs(); !slices.Equal(ids, r.Brokers) {
 		return registryChange(r.Brokers, ids)
@@ -101,7 +102,7 @@ func (e *Engine) close(state ReviewState, by, why string) {
 	e.emit(Record{Kind: KindReview, Cycle: r.Cycle, Review: &r})
 }
 
-// named is the plan that a command names.
+// named returns the plan awaiting approval, or an error if the command names another.
 func (e *Engine) named(k Command) (*Review, error) {
 	switch r := e.state.Review; {
 	case r == nil:
@@ -113,7 +114,7 @@ func (e *Engine) named(k Command) (*Review, error) {
 	}
 }
 
-// approve has the plan that waits carried out, exactly as it was reviewed, or refuses because the cluster has changed.
+// approve queues the plan awaiting approval exactly as it was reviewed, or withdraws it if the cluster has changed.
 func (e *Engine) approve(k Command, snap *balance.Snapshot) (string, error) {
 	r, err := e.named(k)
 	switch {
@@ -134,7 +135,7 @@ func (e *Engine) approve(k Command, snap *balance.Snapshot) (string, error) {
 	return fmt.Sprintf("Approved: %s will be executed now", units.Count(len(r.Decisions), "decision")), nil
 }
 
-// discard drops the plan that waits.
+// discard drops the plan awaiting approval.
 func (e *Engine) discard(k Command) (string, error) {
 	r, err := e.named(k)
 	if err != nil {

@@ -72,11 +72,11 @@ func (e *Engine) expectedWithout(args DrainArgs) int {
 	return max(count, remaining)
 }
 
-// trackRegistry takes in the registered brokers. A scale-out raises the expected count, and an operator's decommission
+// trackRegistry records the registered brokers. A scale-out raises the expected count, and an operator's decommission
 // is complete when its broker has left.
 func (e *Engine) trackRegistry(ids []string) {
 	if len(ids) == 0 {
-		return // a broker answered, so the registry is incomplete
+		return // some broker answered the request, so an empty list is incomplete
 	}
 	grew := len(e.local.Registered) > 0 && len(ids) > len(e.local.Registered)
 	e.local.Registered = ids

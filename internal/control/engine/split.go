@@ -30,19 +30,19 @@ const (
 )
 
 var (
-	// SplitByCluster: the cluster's own splitting is on.
+	// SplitByCluster means that Pulsar's automatic splitting is enabled.
 	SplitByCluster = plan.Code{ID: "SPLITTING_LEFT_TO_CLUSTER",
 		Template: "the cluster splits bundles by itself ({key} is true)"}
-	// SplitUnclear: nobody knows whether it is on.
+	// SplitUnclear means that the setting could not be read.
 	SplitUnclear = plan.Code{ID: "SPLITTING_UNCLEAR",
 		Template: "the cluster's automatic split setting is unreadable, so no bundle is split"}
 	// AndSplits is the outcome of a cycle that splits bundles.
 	AndSplits = plan.Code{ID: "SPLITS", Template: "{splits} splits: {why}; {moves} moves: {outcome}"}
 )
 
-// split plans a round of splits besides the moves. Where a bundle is to be both split and moved the split comes first,
-// and the guard holds the move back: its parts may move by themselves afterwards. All other splits follow the moves, so
-// that many of them do not use up the budget of a cycle while a broker is overloaded.
+// split enforces Pulsar's bundle size limits if the operator has asked for that and the cluster does not. If a bundle
+// is to be both split and moved, the split comes first and the guard blocks the move; its parts can move later. All
+// other splits follow the moves, so that they do not use up the cycle's budget while a broker is overloaded.
 func (e *Engine) split(p *planning) {
 	if e.o.Manager == nil || p.Review != nil || !e.splitsRequested() {
 		return
@@ -56,7 +56,7 @@ func (e *Engine) split(p *planning) {
 		p.trace.Skip("", "", "", SplitByCluster.Because(plan.S("key", key)))
 		return
 	}
-	// The rules ask whether the cluster splits: here it is Ballast that does.
+	// The split rules apply only if automatic splitting is enabled, and here Ballast performs it.
 	snap, set := *p.snap, *p.snap.Settings
 	set.LoadBalancerAutoBundleSplitEnabled, snap.Settings = true, &set
 	made, next := e.o.Manager.Split(&snap, e.remembered(), p.trace)
@@ -112,7 +112,7 @@ func (e *Engine) splitsRequested() bool {
 	return e.o.Split == SplitOn || e.o.Split == SplitAuto && e.o.Reported
 }
 
-// What is done about a segment that would overload any broker.
+// Reasons about a segment of a scalable topic that would overload any broker.
 var (
 	splitsSegment = plan.Code{ID: "SPLITS_SEGMENT",
 		Template: "{segment} alone would take {utilization:%} of any broker, so no move can relieve {broker}"}

@@ -12,15 +12,18 @@ import (
 )
 
 // State is what a leader knows and the next one continues with: the newest checkpoint in the log, with the later
-// records applied. Its maps and slices are never changed in place.
+// records applied. Its maps and slices are never changed in place, so a copy is a consistent snapshot.
+//
+// Pause, Review, Drains, Queue and Begun change only through records (see apply), so the next leader has them exactly.
+// What cycles learn from observations, such as Memory and Outage, reaches the log with the next checkpoint.
 type State struct {
-	Cycle   int64 `json:"cycle"`             // the newest one
-	Planned int64 `json:"planned,omitempty"` // Unix ms: when that began
+	Cycle   int64 `json:"cycle"`             // number of the newest cycle; never decreases
+	Planned int64 `json:"planned,omitempty"` // Unix ms when it was planned
 
-	Strategy string          `json:"strategy,omitempty"` // whose Memory it is; another strategy begins without
-	Memory   json.RawMessage `json:"memory,omitempty"`   // what the strategy remembered when it planned last
-	TooLarge int             `json:"tooLarge,omitempty"` // bytes of a memory that was left out
-	// what was done since, which the strategy is told before it plans again
+	Strategy string          `json:"strategy,omitempty"` // the strategy that Memory belongs to; any other starts empty
+	Memory   json.RawMessage `json:"memory,omitempty"`   // the strategy's state at the newest checkpoint
+	TooLarge int             `json:"tooLarge,omitempty"` // its size if it could not be stored; Memory is then nil
+	// Moved has the completed moves that the strategy has not been told of. It is told before it plans again.
 	Moved []Moved `json:"moved,omitempty"`
 
 	// Model is what the load model had learned at the newest checkpoint. One-shot commands and the next leader adopt it.
@@ -29,27 +32,34 @@ type State struct {
 	Reports []Report   `json:"reports,omitempty"`
 	resting *plan.Plan // see Resting
 
-	leadersVainMoves map[string]int64 // in Orders, which has neither the failures nor the moves; see vainMoves
+	leadersVainMoves map[string]int64 // vainMoves, set by Orders because it omits the fields that those come from
 
+	// Guard is the guard's state. Outside a checkpoint it lacks the fields that are derived from the rest of State, so
+	// pass the result of guard to guard.Check, and store a new state with setGuard.
 	Guard guard.State `json:"guard"`
-	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws
-	Draws int64       `json:"draws,omitempty"` // plans that were made with it so far
+	Seed  uint64      `json:"seed,string"`     // seeds every plan's random source, together with Draws
+	Draws int64       `json:"draws,omitempty"` // how often the strategy has been asked to plan, replans aside
 
-	Pause  *Pause                `json:"pause,omitempty"`  // in force
-	Review *Review               `json:"review,omitempty"` // the plan that waits for an operator
-	Drains map[string]DrainOrder `json:"drains,omitempty"` // by broker id
-	Queue  []Task                `json:"queue,omitempty"`  // let through, and not begun
-	Begun  []Task                `json:"begun,omitempty"`  // begun, and not known to have ended
+	Pause  *Pause                `json:"pause,omitempty"`  // the active pause, with On set; nil = none
+	Review *Review               `json:"review,omitempty"` // the plan awaiting approval; nil = none
+	Drains map[string]DrainOrder `json:"drains,omitempty"` // the active drains, by broker id
+	// Queue has the allowed decisions that have not started, in the order of their plans. An intent record moves a task
+	// from Queue to Begun, and an outcome record removes it from either. After an Unknown result it is queued again, at
+	// the front.
+	Queue []Task `json:"queue,omitempty"`
+	// Begun has the tasks in flight: those with an intent record and no outcome. It has at most one per bundle.
+	Begun []Task `json:"begun,omitempty"`
 
 	Expected   *Expected `json:"expected,omitempty"`   // read it with ExpectedBrokers
 	BlindSince int64     `json:"blindSince,omitempty"` // Unix ms since when load data has been unusable
-	Fallback   bool      `json:"fallback,omitempty"`   // the cluster's own shedding setting is to apply
+	Fallback   bool      `json:"fallback,omitempty"`   // built-in shedding is to be restored; never set in a pause
 
-	Absent Absences         `json:"absent,omitempty"`
+	Absent Absences         `json:"absent,omitempty"` // at most maxAbsences
 	Faults map[string]Fault `json:"faults,omitempty"` // by broker id
 	Outage Outage           `json:"outage,omitzero"`
 
-	// Sweeps are those with stuck topics or a lasting gap, by broker id, for one-shot commands. They have no evidence.
+	// Sweeps has, by broker id, the sweeps with stuck topics or a lasting gap, for one-shot commands. The topics'
+	// statistics are omitted.
 	Sweeps map[string]loadstate.Sweep `json:"sweeps,omitempty"`
 	// Treatments are the recent remedies, by topic.
 	Treatments map[string]Treatment `json:"treatments,omitempty"`
@@ -57,11 +67,13 @@ type State struct {
 	Arrivals   map[string]Arrival   `json:"arrivals,omitempty"`   // by broker id
 	Namespaces map[string]Namespace `json:"namespaces,omitempty"` // by name
 
-	// Costs is the account of what moves cost clients: the findings of observations, and the load times of outcomes.
+	// Costs is what moving each bundle is known to cost its clients: the findings of observations and of the checks
+	// before moves, and the load times of outcomes.
 	Costs balance.MoveCosts `json:"costs,omitempty"`
 }
 
-// guard returns the guard's memory together with the pause, the drains and the absent clients, which it does not hold.
+// guard returns the guard's state together with the fields derived from s: the pause, the drains, the absent clients
+// and the refills.
 func (s *State) guard() guard.State {
 	st := s.Guard
 	st.Paused, st.Draining, st.Absent, st.Refills = nil, nil, s.expectedBack().byBroker(), s.refills()
@@ -77,6 +89,7 @@ func (s *State) guard() guard.State {
 	return st
 }
 
+// setGuard stores the guard's state without the fields that guard derives.
 func (s *State) setGuard(st guard.State) {
 	st.Paused, st.Draining, st.Absent, st.Refills = nil, nil, nil, nil
 	s.Guard = st
@@ -98,23 +111,24 @@ func (s *State) CheckManual(snap *balance.Snapshot, ds []plan.Decision) guard.Ve
 	return guard.Check(snap, ds, PolicyView(snap), guard.State{Draining: s.guard().Draining}, guard.Limits{})
 }
 
-// Task is a decision on its way from the plan to its outcome.
+// Task is a decision that is queued or in flight.
 type Task struct {
 	Decision plan.Decision `json:"decision"`
 	Cycle    int64         `json:"cycle"`           // that planned it
 	Made     int64         `json:"made"`            // Unix ms when it was planned, or approved
-	Key      string        `json:"key,omitempty"`   // of its intent; "" = not begun
-	At       int64         `json:"at,omitempty"`    // Unix ms when it was begun
-	Limit    int64         `json:"limit,omitempty"` // ms from then after which its request is not sent any more
+	Key      string        `json:"key,omitempty"`   // of its intent; set exactly if it is in flight
+	At       int64         `json:"at,omitempty"`    // Unix ms when it started
+	Limit    int64         `json:"limit,omitempty"` // ms after At in which its request can still be sent
 }
 
-// Moved is a decision that was carried out.
+// Moved is a decision that was executed.
 type Moved struct {
 	Decision plan.Decision `json:"decision"`
 	At       int64         `json:"at"` // Unix ms
 }
 
-// apply takes a record in.
+// apply updates the state with a record. A leader calls it for each record that it emits, and Replay for those that it
+// reads, so it must depend only on its arguments and the state.
 func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	s.Cycle, s.Absent = max(s.Cycle, r.Cycle), s.Absent.After(r)
 	switch r.Kind {
@@ -159,7 +173,8 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	}
 }
 
-// enqueue lines decisions up. While a plan waits for review only what operators ordered is carried out.
+// enqueue appends decisions to the queue. If their plan is awaiting approval, it queues only drains and manual
+// operations.
 func (s *State) enqueue(ds []plan.Decision, reviewed bool, cycle, at int64) {
 	s.Queue = slices.Clip(s.Queue)
 	for _, d := range ds {
@@ -169,7 +184,7 @@ func (s *State) enqueue(ds []plan.Decision, reviewed bool, cycle, at int64) {
 	}
 }
 
-// take takes the decision of a cycle out of the queue.
+// take removes a cycle's decision from the queue, and reports whether it was there.
 func (s *State) take(d *plan.Decision, cycle int64) (Task, bool) {
 	i := slices.IndexFunc(s.Queue, func(t Task) bool {
 		return t.Cycle == cycle && t.Decision.Bundle == d.Bundle && t.Decision.Action == d.Action
@@ -182,8 +197,8 @@ func (s *State) take(d *plan.Decision, cycle int64) (Task, bool) {
 	return t, true
 }
 
-// settle takes in what came of a decision. One whose request had no effect, and cannot have one any more, is lined up
-// again.
+// settle applies an outcome record: it ends the task, and updates what is known about its brokers, its namespace and
+// the guard. A task whose request had no effect, and can no longer have one, is queued again.
 func (s *State) settle(r *Record, lim guard.Limits) {
 	d := r.Outcome.Decision
 	s.Costs = CostsAfter(s.Costs, r)
@@ -216,7 +231,7 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 	moved := r.Outcome.Moved()
 	if moved {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})
-		s.Moved = s.Moved[max(0, len(s.Moved)-maxDecisions):] // where no strategy plans nobody ever asks for them
+		s.Moved = s.Moved[max(0, len(s.Moved)-maxDecisions):] // without a strategy, nothing clears the list
 	}
 	unserved := r.Outcome.UnservedMillis
 	if s.hasDeadline(d) {
@@ -226,7 +241,7 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 		Millis: r.Outcome.brokerMillis(), At: r.At, Unserved: unserved, Absent: len(r.Outcome.Absent) > 0}, lim))
 }
 
-// obey takes in what an operator ordered, where that is no record of its own.
+// obey applies an accepted command whose effect has no record of its own.
 func (s *State) obey(k *Command, at int64) {
 	switch k.What {
 	case CommandResume:
@@ -244,7 +259,7 @@ func (s *State) obey(k *Command, at int64) {
 	}
 }
 
-// underWay says whether a decision about a bundle was begun and is not known to have ended.
+// underWay reports whether a bundle has a task in flight.
 func (s *State) underWay(bundle string) bool {
 	return slices.ContainsFunc(s.Begun, func(t Task) bool { return t.Decision.Bundle == bundle })
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A stuck topic is unloaded alone. If it is still stuck then, or again at once, its bundle moves. After that, only a
-// restart helps. A topic that sticks again later starts from the first step, after a wait that doubles each time.
+// A remedy treats a stuck topic in steps. First the topic alone is unloaded. If it stays stuck, or gets stuck again at
+// once, its bundle moves. After that, only a restart of the broker helps. A topic that gets stuck again later starts
+// from the first step, after a wait that doubles each time.
 
 // Durations in ms.
 const (
@@ -32,7 +33,7 @@ const (
 	firstRelapseWait, longestRelapseWait = 10 * 60_000, 6 * 3600_000
 	// treatmentLife is how long a remedy is remembered.
 	treatmentLife = 24 * 3600_000
-	// freshFor is how old the last reading of a stuck topic can be for a remedy.
+	// freshFor is the maximum age of a stuck topic's last reading for a remedy to start.
 	freshFor = 45_000
 	// More than mostRemedies topics that are stuck, suspected or treated within crowdTime have a common cause.
 	mostRemedies, crowdTime = 10, 15 * 60_000
@@ -50,7 +51,8 @@ type Treatment struct {
 	Retry  int64  `json:"retry,omitempty"` // a check has skipped a remedy, which is not planned again before this
 }
 
-// noteRemedy takes in the outcome of a move at a time in Unix ms. An operator's unload of a topic is a first step too.
+// noteRemedy updates Treatments from an outcome at a time in Unix ms. A manual unload of a topic also counts as the
+// first step.
 func (s *State) noteRemedy(out *Outcome, at int64) {
 	d := out.Decision
 	topic := cmp.Or(d.Topic, d.Purpose().Topic)
@@ -114,6 +116,7 @@ func withNext(snap *balance.Snapshot, next map[string]string) *balance.Snapshot 
 	return &out
 }
 
+// crowded reports whether so many topics are stuck that they must have a common cause; see mostRemedies.
 func (e *Engine) crowded(p *planning, all []stuck.Finding) bool {
 	topics, suspects := map[string]bool{}, 0
 	for _, f := range all {
@@ -134,7 +137,8 @@ func (e *Engine) crowded(p *planning, all []stuck.Finding) bool {
 	return len(topics)+suspects > mostRemedies
 }
 
-// planRemedy plans the next step for a topic if that is due, and says what happens next.
+// planRemedy plans the next step for a topic if that is due, and returns a sentence that tells operators what happens
+// next.
 func (e *Engine) planRemedy(p *planning, f stuck.Finding) string {
 	t := e.state.Treatments[f.Topic]
 	failed, due, disturbed := t.At != 0 && f.Since <= t.At+remedyProof, t.At+remedyWait, e.state.Guard.Moved[f.Bundle]
@@ -218,8 +222,9 @@ func (e *Engine) withConsent(p *planning, d plan.Decision, harms []plan.Waiver) 
 	return d
 }
 
-// toLeastUtilized makes a decision the move of its bundle to the least utilized broker that may take it, preferring one
-// that clients are known to reach. That can overload the broker, which is better than leaving clients without service.
+// toLeastUtilized turns a decision into a move of its bundle to the least utilized broker that the guard allows,
+// preferring one that clients are known to reach. That can overload the broker, which is better than leaving clients
+// without service.
 func (e *Engine) toLeastUtilized(p *planning, d plan.Decision) (_ plan.Decision, blocked plan.Reason) {
 	bundle, m, untried := p.snap.BundleIndex(d.Bundle), loadmodel.Of(p.snap), e.state.untried(p.Snapshot)
 	stats := p.snap.Bundles[bundle].Stats
@@ -240,7 +245,8 @@ func (e *Engine) toLeastUtilized(p *planning, d plan.Decision) (_ plan.Decision,
 	return d, blocked
 }
 
-// blocks returns why a decision cannot run now, or the zero value. It is no trial of the health check.
+// blocks returns why a decision cannot run now, or the zero reason. Any outage blocks it, because it never serves as
+// the trial move.
 func (e *Engine) blocks(p *planning, d plan.Decision) plan.Reason {
 	if v := e.check(p.seen, []plan.Decision{d}, p.policies); len(v.Refused) > 0 {
 		return v.Refused[0].Why
@@ -251,7 +257,7 @@ func (e *Engine) blocks(p *planning, d plan.Decision) plan.Reason {
 // maxStuck is how many stuck topics a cycle's advice and a checkpoint name.
 const maxStuck = 50
 
-// WithStuck returns the snapshot with the leader's sweeps, for a command that has heard none itself.
+// WithStuck returns the snapshot with the leader's sweeps, for a one-shot command that has received none itself.
 func (s *State) WithStuck(snap *balance.Snapshot) *balance.Snapshot {
 	if len(s.Sweeps) == 0 {
 		return snap
