@@ -9,12 +9,16 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A broker that serves no clients may be one that they cannot reach. It receives one small bundle with clients, the
-// canary, before any other.
+// A broker that serves no clients may be one that they cannot reach. Before it receives any other bundle with clients,
+// it therefore receives one small one, the canary. The others wait in the queue until clients have connected to it.
 
 // CanaryState says whether clients are known to reach a broker.
 type CanaryState string
@@ -26,7 +30,7 @@ const (
 	CanaryFailed  CanaryState = "failed" // it is on probation
 )
 
-// Arrival is the last move after which clients connected to a broker.
+// Arrival is the last move after which clients connected to a broker. It proves that they can reach the broker.
 type Arrival struct {
 	Namespace string `json:"namespace"`
 	At        int64  `json:"at"` // Unix ms
@@ -35,23 +39,23 @@ type Arrival struct {
 }
 
 const (
-	// arrivalLife is how long an arrival vouches for a broker. By then its own statistics show the clients.
+	// arrivalLife is how long an arrival counts as proof. By then the broker's own statistics show the clients.
 	arrivalLife = 3 * time.Minute
 	// usualWait is how long after an unload the first clients must have arrived. Pulsar's clients double their backoff
 	// and retry after about 25s and 51s, so a bundle that returns now is in time for the first of these.
 	usualWait = 21 * time.Second
-	// reliefWait replaces it on an overloaded source, where the order to reconnect queues behind the clients' data.
+	// reliefWait replaces it on an overloaded source, where the request to reconnect queues behind the clients' data.
 	reliefWait = 30 * time.Second
 )
 
-// The numbers that a move's reason gains when it begins.
+// A move's ClientCheck travels to the mover, and into the decision log, as these numbers in the decision's reason.
 const (
 	canaryNumber = "canary"
 	waitNumber   = "clientWait" // ms
 	hurryNumber  = "hurried"
 )
 
-// topicsNumber is in the reason of a canary that was ordered. It has one topic a line.
+// topicsNumber marks a manual move as a canary; see AsCanary. Its text has one topic per line.
 const topicsNumber = "canaryTopics"
 
 // AsCanary returns the reason for a manual move that is to be checked as a canary, whatever is known of its
@@ -61,7 +65,7 @@ func AsCanary(why plan.Reason, topics []string) plan.Reason {
 	return why
 }
 
-// ClientCheck says when a move's bundle goes back because its clients do not arrive.
+// ClientCheck tells the mover when to return a bundle to its source because its clients do not reach the destination.
 type ClientCheck struct {
 	// Wait is how long after the unload some must have arrived; 0 = the bundle stays either way.
 	Wait time.Duration
@@ -149,7 +153,7 @@ func (o *Outcome) needsAnotherCheck() bool {
 	return o.Unverified && o.Arrived == 0 && o.Owner == o.Decision.Destination && ClientCheckOf(o.Decision).Canary
 }
 
-// noteArrival takes in an outcome at a time in Unix ms.
+// noteArrival updates Arrivals from an outcome at a time in Unix ms.
 func (s *State) noteArrival(out *Outcome, at int64) {
 	broker := cmp.Or(out.Decision.Destination, out.Owner)
 	arrival := s.Arrivals[broker]
@@ -167,8 +171,8 @@ func (s *State) noteArrival(out *Outcome, at int64) {
 	arrivals[broker], s.Arrivals = arrival, arrivals
 }
 
-// blindCanary reports whether a canary had no topic to count. An inherited one says nothing about that, because its
-// source's statistics may no longer list its topics.
+// blindCanary reports whether a canary moved without any topic whose clients could be counted. An inherited canary
+// never counts as such, because its source's statistics may no longer list its topics.
 func (o *Outcome) blindCanary() bool {
 	return o.Result == Done && len(o.Loads) == 0 && !o.Unverified && !o.Inherited && ClientCheckOf(o.Decision).Canary
 }
@@ -179,18 +183,18 @@ func (e *Engine) verifiable(broker string) bool {
 	return e.now.UnixMilli()-e.state.Arrivals[broker].Blind >= arrivalLife.Milliseconds()
 }
 
-// Canaries is what the latest observation says about the canaries of the queue.
+// Canaries is what the queue needs from the latest observation to send canaries first.
 type Canaries struct {
-	At      int64    `json:"at,omitempty"`      // Unix ms
-	Pending []string `json:"pending,omitempty"` // broker ids
-	Quiet   []string `json:"quiet,omitempty"`   // bundles queued for those that have clients, but no traffic
-	Large   []string `json:"large,omitempty"`   // bundles queued for those that must not be their canary
+	At      int64    `json:"at,omitempty"`      // Unix ms when it was computed
+	Pending []string `json:"pending,omitempty"` // brokers that clients are not known to reach
+	Quiet   []string `json:"quiet,omitempty"`   // bundles queued for those brokers, with clients but no traffic
+	Large   []string `json:"large,omitempty"`   // bundles queued for those brokers, too large to be the canary
 
-	// Tried has, by broker id, the canaries that have ended without a verdict.
+	// Tried has, by broker id, the canaries that ended inconclusively: at most canaryTries bundles each.
 	Tried map[string][]string `json:"tried,omitempty"`
 }
 
-// trackCanaries takes in an observation, after its cycle has been planned.
+// trackCanaries updates Local.Canaries from an observation, after its cycle has been planned.
 func (e *Engine) trackCanaries(snap *balance.Snapshot) {
 	c := Canaries{At: e.now.UnixMilli(), Pending: e.state.untried(snap), Tried: e.local.Canaries.Tried}
 	maps.DeleteFunc(c.Tried, func(id string, _ []string) bool {
@@ -210,7 +214,8 @@ func (e *Engine) trackCanaries(snap *balance.Snapshot) {
 	e.local.Canaries = c
 }
 
-// noteCanary takes in an outcome. After a canary without a verdict, the next cycle chooses another one soon.
+// noteCanary remembers a canary that ended inconclusively, so that the next cycle chooses another bundle. That cycle
+// comes early if large bundles are waiting.
 func (e *Engine) noteCanary(out Outcome) {
 	d, c := out.Decision, &e.local.Canaries
 	verdict := out.Arrived > 0 || out.Faulty != "" || out.blindCanary()
@@ -246,7 +251,7 @@ func (e *Engine) risksClients(d plan.Decision) bool {
 }
 
 // awaitsCanary reports whether a task must wait because another one is, or will be, its destination's canary. A large
-// bundle also waits for the cycle that adds a small one, unless it has a deadline or an operator's order.
+// bundle also waits for the cycle that adds a small one, unless it has a deadline or is a manual move.
 func (e *Engine) awaitsCanary(t Task) bool {
 	d := t.Decision
 	if !e.risksClients(d) {
@@ -285,7 +290,7 @@ func (e *Engine) withClientCheck(t Task) Task {
 	arrival := e.state.Arrivals[d.Destination]
 	proven := arrival.Namespace == namespace && now-arrival.At < arrivalLife.Milliseconds()
 	wait := max(usualWait, e.state.Namespaces[namespace].reconnectTime())
-	if !canary { // the last clients that came were slow, so these may be too
+	if !canary { // the clients of the last arrival may have been slow, and so may these
 		wait = max(wait, e.state.Namespaces[arrival.Namespace].reconnectTime())
 	}
 	switch {
@@ -309,4 +314,181 @@ func (e *Engine) withClientCheck(t Task) Task {
 	}
 	d.Why.Numbers = numbers
 	return t
+}
+
+const (
+	// A small bundle has at most this fraction of the cluster's traffic, and of an average broker's.
+	smallOfCluster, smallOfBroker = 0.02, 0.1
+	// Any other bundle can be a canary only if it is at most this many times as large as the smallest that can.
+	canarySlack = 2
+	// canaryTries is how many canaries of a broker can end inconclusively before no further one is added.
+	canaryTries = 3
+	// canaryCandidates is how many bundles the guard is asked about.
+	canaryCandidates = 16
+)
+
+// canaryChoice finds the canaries of one observation.
+type canaryChoice struct {
+	*Engine
+	snap     *balance.Snapshot
+	policies *policy.View
+	load     *loadmodel.Model
+	small    float64         // bytes/s
+	taken    map[string]bool // bundles that are moving or about to
+}
+
+// chooseCanaries examines the moves that are waiting to start. It returns a move of a small bundle for each
+// destination that needs one, and the bundles that are too large to go first.
+func (e *Engine) chooseCanaries(snap *balance.Snapshot, policies *policy.View, waiting []plan.Decision) (
+	added []plan.Decision, large []string) {
+	if len(waiting) == 0 {
+		return nil, nil
+	}
+	untried, risks := e.state.untried(snap), map[string][]plan.Decision{}
+	for _, d := range waiting {
+		i := snap.BundleIndex(d.Bundle)
+		if slices.Contains(untried, d.Destination) && event.IsOrdinary(d.Bundle) && !d.Is(plan.Reassignment) &&
+			(hasTraffic(d) || i >= 0 && hasClients(&snap.Bundles[i])) {
+			risks[d.Destination] = append(risks[d.Destination], d)
+		}
+	}
+	if len(risks) == 0 {
+		return nil, nil
+	}
+	c := e.newCanaryChoice(e.projected(snap), policies, waiting)
+	for _, broker := range slices.Sorted(maps.Keys(risks)) {
+		moves := risks[broker]
+		least := c.size(slices.MaxFunc(moves, c.bySize))
+		for _, d := range moves {
+			if d.Group != d.Bundle { // a group's own bundle moves last, so it cannot be the canary
+				least = min(least, c.size(d))
+			}
+		}
+		if least > c.small && e.mayAddCanary(broker, moves) {
+			if d, found := c.find(broker, least/canarySlack); found {
+				added, least, c.taken[d.Bundle] = append(added, d), d.Throughput, true
+			}
+		}
+		for _, d := range moves {
+			if c.size(d) > max(c.small, canarySlack*least) {
+				large = append(large, d.Bundle)
+			}
+		}
+	}
+	return added, large
+}
+
+// mayAddCanary reports whether another bundle may go ahead of some moves to a broker. An operator's moves, and those
+// that an operator has approved, move only what they name.
+func (e *Engine) mayAddCanary(broker string, moves []plan.Decision) bool {
+	automatic := func(d plan.Decision) bool {
+		queued := slices.ContainsFunc(e.state.Queue, func(t Task) bool { return t.Decision.Bundle == d.Bundle })
+		return !d.Is(plan.Manual) && !(e.o.Review && (queued || d.Ordered()))
+	}
+	return e.o.Manager != nil && e.local.Hold.Why.IsZero() && len(e.local.Canaries.Tried[broker]) < canaryTries &&
+		e.verifiable(broker) && slices.ContainsFunc(moves, automatic)
+}
+
+func (e *Engine) newCanaryChoice(snap *balance.Snapshot, policies *policy.View, waiting []plan.Decision) *canaryChoice {
+	c := &canaryChoice{Engine: e, snap: snap, policies: policies, load: loadmodel.Of(snap), taken: map[string]bool{}}
+	for i := range snap.Brokers {
+		c.small += c.load.Traffic(i).Bytes() * min(smallOfCluster, smallOfBroker/float64(len(snap.Brokers)))
+	}
+	maps.Copy(c.taken, snap.Stays)
+	for _, d := range waiting {
+		c.taken[d.Bundle] = true
+	}
+	return c
+}
+
+// size is the traffic of a move in bytes/s. Its bundle can have grown since it was planned.
+func (c *canaryChoice) size(d plan.Decision) float64 {
+	if i := c.snap.BundleIndex(d.Bundle); i >= 0 {
+		return max(d.Throughput, c.load.Bundle(i).Bytes())
+	}
+	return d.Throughput
+}
+
+func (c *canaryChoice) bySize(a, b plan.Decision) int { return cmp.Compare(c.size(a), c.size(b)) }
+
+// find returns the best canary for a broker that the guard allows and whose traffic is under below, in bytes/s.
+func (c *canaryChoice) find(broker string, below float64) (plan.Decision, bool) {
+	rules, to := placement.New(c.snap, c.load.Scale, c.policies, c.drained()...), c.snap.BrokerIndex(broker)
+	resting := guard.Resting(c.snap, c.state.guard(), c.o.Limits)
+	var moves []plan.Decision
+	for _, i := range c.candidates(rules, broker, below) {
+		b, t := &c.snap.Bundles[i], c.load.Bundle(i)
+		if why, _ := resting(b); !why.IsZero() || rules.Check(i, to) > rules.Of(to) || len(c.snap.CostsOf(b.Name)) > 0 {
+			continue
+		}
+		moves = append(moves, plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: b.Owner, Destination: broker,
+			Label: "Success", PulsarReason: "Underloaded", Throughput: t.Bytes(), MsgRate: t.Messages,
+			Topics: b.Stats.Topics, Intent: plan.Intent{Kind: plan.Canary},
+			Why: outcome.Canary.Because(plan.S("destination", broker))})
+		if len(moves) == canaryCandidates {
+			break
+		}
+	}
+	if run := c.check(c.snap, moves, c.policies).Run; len(run) > 0 {
+		return run[0], true
+	}
+	return plan.Decision{}, false
+}
+
+// candidates returns the bundles whose owners have measured their clients, the best canary first. Among small bundles
+// it prefers a healthy owner, then one with both producers and consumers, then the fewest topics.
+func (c *canaryChoice) candidates(rules *placement.Rules, broker string, below float64) (bundles []int) {
+	closed, ranks := slices.Concat(c.drained(), failing(c.snap), c.state.untried(c.snap)), map[int][]float64{}
+	for owner := range c.snap.Brokers {
+		source := &c.snap.Brokers[owner]
+		if rules.Of(owner) >= placement.Silent || slices.Contains(closed, source.ID) {
+			continue
+		}
+		troubled := rules.Of(owner) >= placement.Slow || unjudged(c.snap, owner)
+		for _, i := range source.Bundles {
+			b, size := &c.snap.Bundles[i], c.load.Bundle(i).Bytes()
+			_, pinned := c.snap.Pinned[b.Namespace]
+			if size >= below || !measuredClients(b) || pinned || c.taken[b.Name] ||
+				slices.Contains(c.local.Canaries.Tried[broker], b.Name) {
+				continue
+			}
+			partial := size == 0 || b.Stats.ProducerCount == 0 || b.Stats.ConsumerCount == 0
+			ranks[i] = []float64{max(size, c.small), penalty(troubled), penalty(partial), float64(b.Stats.Topics), size}
+			bundles = append(bundles, i)
+		}
+	}
+	slices.SortStableFunc(bundles, func(a, b int) int { return slices.Compare(ranks[a], ranks[b]) })
+	return bundles
+}
+
+// penalty returns a sort key that places the entries to which it applies last.
+func penalty(applies bool) float64 {
+	if applies {
+		return 1
+	}
+	return 0
+}
+
+// addCanaries puts a small bundle ahead of the queued and the allowed moves to a broker that has none among them. It
+// counts against the cycle's budgets like any other move.
+func (e *Engine) addCanaries(p *planning, v guard.Verdict) guard.Verdict {
+	if e.o.Mode != Govern {
+		return v
+	}
+	added, _ := e.chooseCanaries(p.seen, p.policies, slices.Concat(decisionsOf(e.state.Queue), v.Run))
+	added = slices.DeleteFunc(added, func(d plan.Decision) bool { return e.state.hasCanary(d.Destination) })
+	if len(added) == 0 {
+		return v
+	}
+	p.Plan.Decisions = slices.Concat(added, p.Plan.Decisions)
+	together := e.check(p.seen, slices.Concat(added, v.Run), p.policies)
+	together.Refused = append(together.Refused, v.Refused...)
+	return together
+}
+
+func decisionsOf(tasks []Task) (ds []plan.Decision) {
+	for _, t := range tasks {
+		ds = append(ds, t.Decision)
+	}
+	return ds
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // An interim cycle runs while moves are queued or a canary is overdue. It observes like any other, but plans only what
-// cannot wait for those: a new drain, and the relief of an overload that the queue does not end.
+// cannot wait for those, such as a new drain, or the relief of an overload that the queued moves do not end.
 
 // InProgress is the outcome of an interim cycle that has nothing to add.
 var InProgress = plan.Code{ID: "PLAN_IN_PROGRESS",
@@ -31,8 +31,9 @@ func (e *Engine) interimAt() time.Time {
 	return e.now
 }
 
-// lateOutcomes returns the moves that have ended since an observation began, and which it may not show. Their
-// destination is their actual owner. Only an interim cycle uses such an observation, since it cannot wait for a pause.
+// lateOutcomes returns the moves that ended after an observation began, which it may therefore not show. Their
+// Destination is their actual owner. Only an interim cycle plans on such an observation, because it cannot wait until
+// no move ends during one.
 func (e *Engine) lateOutcomes(began time.Time) (late []plan.Decision) {
 	for _, m := range e.local.Ended {
 		if m.At >= began.UnixMilli() {
@@ -42,7 +43,7 @@ func (e *Engine) lateOutcomes(began time.Time) (late []plan.Decision) {
 	return late
 }
 
-// noteEnded remembers an outcome for the observation that is in progress.
+// noteEnded remembers an outcome for lateOutcomes if an observation is in flight.
 func (e *Engine) noteEnded(out Outcome) {
 	if d := out.Decision; e.looking && out.Result != Skipped {
 		d.Destination = out.Owner
@@ -77,39 +78,11 @@ func (e *Engine) trackOverload(p *planning) {
 	}
 }
 
-// relieves reports whether the strategy declared a decision to be against overload.
-func relieves(d plan.Decision) bool { return d.Purpose().Urgency != plan.Routine }
-
-// urgent reports whether a strategy's task, or its group, relieves a broker that is or will be overloaded.
-func (e *Engine) urgent(t Task) bool {
-	helps := func(d plan.Decision) bool {
-		return relieves(d) || d.Action != plan.Split && slices.Contains(e.local.Overloaded, d.Source)
-	}
-	partner := func(o Task) bool { return t.grouped(o) && helps(o.Decision) }
-	return !t.Decision.Ordered() && (helps(t.Decision) || t.Decision.Group != "" &&
-		(slices.ContainsFunc(e.state.Queue, partner) || slices.ContainsFunc(e.state.Begun, partner)))
-}
-
-// optional reports whether a task serves balance alone.
-func (e *Engine) optional(t Task) bool {
-	return !t.Decision.Ordered() && !e.urgent(t) && !t.Decision.Is(plan.Remedy)
-}
-
-// replaceable reports whether a queued task gives way to relief or a drain. One that an operator approved does not.
-func (e *Engine) replaceable(t Task) bool { return e.optional(t) && !e.o.Review }
-
-// dropReplaceable skips the queued moves for balance to a broker, or with "" to any. They were planned for other loads.
-func (e *Engine) dropReplaceable(to, why string) {
-	for _, t := range slices.DeleteFunc(slices.Clone(e.state.Queue), func(t Task) bool { return !e.replaceable(t) }) {
-		if e.queued(t) && (to == "" || t.Decision.Destination == to) {
-			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: "not started: " + why})
-		}
-	}
-}
-
-// deferDrains leaves the planned moves of a drain for later while any drain has some in the queue, so that budgets and
-// order hold. A drain is not empty by an observation that may predate its order or one of its moves. A drain that can
-// begin replaces the queued moves for balance.
+// deferDrains reconciles the planned drains with the queue:
+//
+//   - A drain adds no moves while those of any drain are queued, so that the budgets and the order of moves hold.
+//   - A broker is not reported as empty on an observation that may predate its drain or one of its moves.
+//   - A drain that can start replaces the queued balancing moves.
 func (e *Engine) deferDrains(p *planning) {
 	for i := range p.Drains {
 		x := &p.Drains[i]
@@ -131,8 +104,8 @@ func (e *Engine) deferDrains(p *planning) {
 	}
 }
 
-// relieve plans an interim cycle. If a broker is overloaded and stays so after the queued moves that must run, the
-// strategy plans its relief, which replaces the others.
+// relieve plans an interim cycle. If a broker would stay overloaded after the queued moves that cannot be replaced,
+// the strategy plans its relief, and that replaces the queued balancing moves.
 func (e *Engine) relieve(p *planning) {
 	p.Plan.Outcome = InProgress.Because(plan.N("queued", len(e.state.Queue)), plan.N("flying", len(e.state.Begun)))
 	if len(e.local.Overloaded) == 0 || e.state.Fallback || p.Review != nil {

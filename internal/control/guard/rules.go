@@ -10,7 +10,113 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// What is not as the plan thinks, or must never be.
+// rule reports whether it blocks a decision, and why. The reason is meaningful only if it does.
+type rule func(*check, *plan.Decision) (plan.Reason, bool)
+
+// unlessSplitForBalance exempts a split that prepares a move from a rule, because it disconnects no client. The
+// cooldown after a failed attempt still applies.
+func unlessSplitForBalance(r rule) rule {
+	return func(c *check, d *plan.Decision) (plan.Reason, bool) {
+		why, refused := r(c, d)
+		return why, refused && (!d.Is(plan.Preparation) || why.Code == FailedRecently.ID)
+	}
+}
+
+// rules are the checks for a decision about a whole bundle. The first one that blocks it supplies the reason and the
+// scope, so rules that forbid a move generally precede those that only defer it.
+var rules = [...]struct {
+	refuses rule
+	scope   Scope
+}{
+	{(*check).namespace, ScopeBundle},
+	{(*check).pinned, ScopeBundle},
+	{(*check).harms, ScopeBundle},
+	{(*check).bundle, ScopeCycle},
+	{(*check).brokers, ScopeCycle},
+	{(*check).destination, ScopeCycle},
+	{(*check).policy, ScopeBundle},
+	{(*check).futile, ScopeBundle},
+	{(*check).slowToLoad, ScopeBundle},
+	{(*check).stuckTopic, ScopeBundle},
+	{(*check).largeBacklog, ScopeBundle},
+	{(*check).backlogsTogether, ScopeCycle},
+	{(*check).stop, ScopeCycle},
+	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
+	{(*check).brokerCooldown, ScopeCycle},
+	{(*check).absentClients, ScopeCycle},
+	{(*check).bundleFlapping, ScopeBundle},
+	{(*check).brokerFlapping, ScopeCycle},
+	{(*check).newcomer, ScopeCycle},
+	{(*check).refill, ScopeCycle},
+	{(*check).drainShare, ScopeCycle},
+	{(*check).hotterDestination, ScopeCycle},
+	{(*check).gain, ScopeBundle},
+	{(*check).budget, ScopeCycle},
+}
+
+// refuse returns the first reason that blocks a decision.
+func (c *check) refuse(d *plan.Decision) (Refusal, bool) {
+	if !none(c.frozen) {
+		return Refusal{Decision: *d, Why: c.frozen}, true
+	}
+	if d.Topic != "" {
+		return c.refuseTopic(d)
+	}
+	for _, rule := range rules {
+		if why, refused := rule.refuses(c, d); refused {
+			return Refusal{Decision: *d, Why: why, Scope: rule.scope}, true
+		}
+	}
+	return Refusal{}, false
+}
+
+// topicRules replace rules for the unload of a single topic or the split of a segment. The bundle stays on its broker,
+// so the rules about load, cooldowns and budgets do not apply.
+var topicRules = [...]rule{(*check).namespace, (*check).pinned, (*check).harms, (*check).bundle,
+	(*check).brokers, (*check).stop}
+
+func (c *check) refuseTopic(d *plan.Decision) (Refusal, bool) {
+	for _, refuses := range topicRules {
+		if why, refused := refuses(c, d); refused {
+			return Refusal{Decision: *d, Why: why}, true
+		}
+	}
+	return Refusal{}, false
+}
+
+func pass() (plan.Reason, bool) { return plan.Reason{}, false }
+
+func none(r plan.Reason) bool { return r.Code == "" }
+
+// mustLeave reports whether a bundle has to leave its source regardless of load: in a drain, a manual operation, an
+// evacuation, a rescue or a remedy. Most rules that only protect balance exempt such a decision.
+func mustLeave(d plan.Decision) bool {
+	return d.Ordered() || d.Evacuates() || d.Is(plan.Rescue, plan.Remedy)
+}
+
+// urgent reports whether a move relieves a broker that is or will be overloaded, or refills one that has just joined.
+// Flapping does not block such a move, and its bundle has the shortest cooldown. All safety limits still apply.
+func (c *check) urgent(d *plan.Decision) bool {
+	if _, joined := c.isNew(d.Destination); joined {
+		if load, average, ok := c.average(c.snap.BrokerIndex(d.Destination), Usage); ok && load < average {
+			return true
+		}
+	}
+	return c.relievesOverload(d)
+}
+
+// relievesOverload reports whether a move, or its group, relieves a broker that is or will be overloaded.
+func (c *check) relievesOverload(d *plan.Decision) bool {
+	declared := func(d plan.Decision) bool { return d.Purpose().Urgency != plan.Routine }
+	if declared(*d) || d.Is(plan.Canary) || slices.ContainsFunc(c.group, declared) {
+		return true
+	}
+	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
+	overloaded := func(i int) bool { return i >= 0 && m.Known(i) && m.UtilizationAt(i, c.carried(i)) > m.Threshold }
+	return overloaded(from) && !overloaded(to)
+}
+
+// Decisions that no longer match the cluster, or involve a broker that cannot take part in a move.
 var (
 	Twice         = plan.Code{ID: "GUARD_TWICE", Template: "the plan names the bundle twice"}
 	InFlight      = plan.Code{ID: "GUARD_IN_FLIGHT", Template: "the bundle is {state}"}
@@ -35,7 +141,8 @@ var (
 		Template: "{throughput} bytes/s more would exceed the limit of {limit} bytes/s per cycle ({used} bytes/s used)"}
 )
 
-// namespace blocks bundles of system, broker-bound and excluded namespaces.
+// namespace blocks bundles of system, broker-bound and excluded namespaces. For drains and manual operations it blocks
+// only what Snapshot.Bound reports.
 func (c *check) namespace(d *plan.Decision) (plan.Reason, bool) {
 	var excluded []string
 	if c.snap.Settings != nil && !d.Ordered() && d.Action != plan.Split {
@@ -68,8 +175,8 @@ func (c *check) bundle(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// brokers: both ends are alive by the registry and their load data is fresh, and the destination takes anything at all.
-// An order may take bundles from a broker whose load is not known: it is often why the order was given.
+// brokers requires both brokers to be registered and to have fresh load data, and the destination not to be draining.
+// A bundle that must leave needs no load data from its source, whose failure is often the reason for the move.
 func (c *check) brokers(d *plan.Decision) (plan.Reason, bool) {
 	for _, id := range [...]string{d.Source, d.Destination} {
 		if id == "" {
@@ -89,7 +196,7 @@ func (c *check) brokers(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// silent is why a broker's load data may not be acted on; zero if it may.
+// silent returns why a broker's load data is unusable (missing or stale), or the zero reason.
 func (c *check) silent(b *balance.Broker) plan.Reason {
 	if b.Load == nil && b.Local == nil && b.Report == nil {
 		return Missing.Because(plan.S("brokers", b.ID))
@@ -100,8 +207,8 @@ func (c *check) silent(b *balance.Broker) plan.Reason {
 	return plan.Reason{}
 }
 
-// policy: an admin unload ignores isolation, so it is checked here for every move. Draining brokers count as stopped,
-// in a drain's dry run too.
+// policy enforces isolation policies for every move, because an unload through the admin API ignores them. Draining
+// brokers count as stopped, and so does the source in the dry run of a drain.
 func (c *check) policy(d *plan.Decision) (plan.Reason, bool) {
 	if c.policies == nil || d.Action == plan.Split {
 		return pass()
@@ -133,6 +240,8 @@ func (c *check) nonPersistent(d *plan.Decision) bool {
 	return i >= 0 && c.snap.Bundles[i].NonPersistent
 }
 
+// budget enforces the limits per cycle. The first decision is exempt from those on topics and throughput, or a bundle
+// that exceeds them alone could never move.
 func (c *check) budget(d *plan.Decision) (plan.Reason, bool) {
 	topics, throughput := c.topicsOf(d), c.throughputOf(d)
 	switch {
@@ -154,7 +263,7 @@ func (c *check) budget(d *plan.Decision) (plan.Reason, bool) {
 
 func over(used, limit int) bool { return limit > 0 && used >= limit }
 
-// mayTake are the indexes of the brokers that policies let take the bundle, in order.
+// mayTake returns the indexes of the brokers that the policies allow for the bundle, in order.
 func (c *check) mayTake(d *plan.Decision) []int {
 	if c.policies != nil {
 		verdict := c.policies.Allowed(event.NamespaceOf(d.Bundle), !c.nonPersistent(d))

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -16,8 +17,8 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A failing broker is stalled at a load that it used to bear, and can hardly answer any request. Neither its load
-// data nor its capacity can be known, so it is emptied like a drained one, but under the rules for automatic moves.
+// A failing broker is stalled at a load that it used to handle, and can hardly answer any request. Neither its load
+// nor its capacity can be measured, so an evacuation empties it like a drain, but under the rules for automatic moves.
 
 // NoRoom says why a bundle stays on a failing broker.
 var NoRoom = plan.Code{ID: "EVACUATION_NO_ROOM",
@@ -36,9 +37,9 @@ func failing(snap *balance.Snapshot) (ids []string) {
 	return ids
 }
 
-// spareSuspects skips the queued moves for balance on the brokers whose probes are as slow as a stall, until their
-// delay is judged. Such a move can take half a minute, and its checks burden the broker. It also ends the evacuation of
-// a broker that has recovered.
+// spareSuspects skips the queued balancing moves to and from a broker whose probes are as slow as a stall, while its
+// delay is still being confirmed. Such a move can take half a minute, and its checks add load to the broker. It also
+// ends the evacuation of a broker that has recovered.
 func (e *Engine) spareSuspects(snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
@@ -80,7 +81,8 @@ func (e *Engine) evacuate(p *planning) {
 	}
 }
 
-// takeWhatFits adds to the plan those moves of a drain that overload no destination. The guard judges the rest.
+// takeWhatFits adds those moves of a drain plan that overload no destination to the plan, as evacuations. The guard
+// applies the other rules.
 func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	m, owners := loadmodel.Of(p.snap).Clone(), map[string]string{}
 	for _, d := range moves {
@@ -109,16 +111,7 @@ func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	p.snap.Stays = stays
 }
 
-// skipMovesOn skips those queued moves to and from a broker that its condition has made obsolete.
-func (e *Engine) skipMovesOn(broker, condition string, obsolete func(Task) bool) {
-	for _, t := range slices.Clone(e.state.Queue) {
-		if d := t.Decision; (d.Source == broker || d.Destination == broker) && obsolete(t) && e.queued(t) {
-			e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + broker + " " + condition})
-		}
-	}
-}
-
-// refills returns the brokers that have failed recently, for guard.State.Refills.
+// refills returns guard.State.Refills: until when each broker that was evacuated is refilled in steps.
 func (s *State) refills() map[string]int64 {
 	var refills map[string]int64
 	for id, f := range s.Faults {
@@ -131,4 +124,52 @@ func (s *State) refills() map[string]int64 {
 		refills[id] = f.until() + refillTime.Milliseconds()
 	}
 	return refills
+}
+
+// Unreleased is the advice about a failing broker that an evacuation cannot empty.
+var Unreleased = plan.Code{ID: "EVACUATION_STUCK",
+	Template: "{broker} is failing and has held on to its bundles or clients for {time:ms}: restart it"}
+
+// releaseTime is how long a failing broker has to release a bundle. A starved one can need half a minute.
+const releaseTime = time.Minute
+
+// vainMoves returns the bundles whose last move has failed, or has been in flight for releaseTime at now, and since
+// when. Times are Unix ms.
+func (s *State) vainMoves(now int64) map[string]int64 {
+	vain := maps.Collect(maps.All(s.leadersVainMoves))
+	maps.Copy(vain, s.Guard.Failed)
+	for _, t := range s.Begun {
+		if due := t.At + releaseTime.Milliseconds(); due <= now {
+			vain[t.Decision.Bundle] = due
+		}
+	}
+	if len(vain) == 0 {
+		return nil
+	}
+	return vain
+}
+
+// unreleased advises a restart of each failing broker that has released no bundle for releaseTime although a move was
+// attempted. Without an attempt, as in a pause or for lack of headroom, nothing shows that it cannot. The advice also
+// applies to a broker that has released a bundle but is too slow to disconnect its clients.
+func (s *State) unreleased(snap *balance.Snapshot) (advice []plan.LeftOut) {
+	for _, id := range failing(snap) {
+		h := delay.HistoryOf(snap, snap.BrokerIndex(id))
+		since := max(h.Episode.Began, h.ShedAt)
+		if snap.Now-since < releaseTime.Milliseconds() {
+			continue
+		}
+		holds := slices.ContainsFunc(s.Absent, func(a Absence) bool {
+			return snap.History.RelievedFrom[a.Bundle] == id && a.Since >= h.Episode.Began && a.Now == 0 && !a.Silent
+		})
+		for bundle, at := range s.vainMoves(snap.Now) {
+			i := snap.BundleIndex(bundle)
+			holds = holds || i >= 0 && snap.Bundles[i].Owner == id && at >= since
+		}
+		if holds {
+			why := Unreleased.Because(plan.S("broker", id), plan.N("time", snap.Now-since))
+			advice = append(advice, plan.LeftOut{Broker: id, Why: why})
+		}
+	}
+	return advice
 }
