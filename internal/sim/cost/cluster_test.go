@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -54,7 +55,7 @@ const history = 3 * time.Minute
 
 func (l layout) config() simulate.Config {
 	c := simulate.Config{Kind: simulate.Modular, Seed: 1, Start: time.Now().Add(-history).UnixMilli(),
-		Settings: simulate.DemoCluster(1).Settings}
+		Settings: simulate.DemoCluster(1).Settings, Queues: &simulate.Queues{}} // without them, no topic has statistics
 	c.Settings.LoadBalancerSheddingEnabled = false
 	for i := range l.Brokers {
 		c.Brokers = append(c.Brokers,
@@ -124,7 +125,7 @@ func serve(l layout) error {
 	if err != nil {
 		return err
 	}
-	handler := l.counting(l.keepingLists(wire.Handler(e)))
+	handler := l.counting(l.keepingLists(listingBundles(wire.Handler(e))))
 	ended := make(chan error, 2)
 	go func() { ended <- http.Serve(listener, handler) }()
 	go func() {
@@ -161,6 +162,26 @@ func (l layout) counting(cluster http.Handler) http.Handler {
 			cluster.ServeHTTP(w, r)
 		}
 	})
+}
+
+// listingBundles adds the lists of a bundle's topics, as Pulsar has them. They are empty, because the brokers'
+// statistics have all topics.
+func listingBundles(cluster http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", cluster)
+	mux.HandleFunc("GET /admin/v2/persistent/{tenant}/{namespace}", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "[]")
+	})
+	mux.HandleFunc("GET /admin/v2/non-persistent/{tenant}/{namespace}/{range}",
+		func(w http.ResponseWriter, r *http.Request) {
+			path := strings.Replace(r.URL.Path, "non-persistent", "namespaces", 1) + "/topicHashPositions"
+			owner := httptest.NewRecorder()
+			cluster.ServeHTTP(owner, httptest.NewRequest(http.MethodGet, "http://"+r.Host+path, nil))
+			maps.Copy(w.Header(), owner.Header())
+			w.WriteHeader(owner.Code)
+			fmt.Fprint(w, "[]")
+		})
+	return mux
 }
 
 // keepingLists prepares each broker's topic list ahead, and renews it at most once a minute, as Pulsar does. Otherwise
