@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -284,8 +285,8 @@ func (e *Engine) elected(x Elected) {
 // was deposed: they then stay queued for the next one.
 func (e *Engine) stopping(x Stopping) {
 	e.stopped = true
-	for _, t := range e.state.Queue {
-		if !x.Deposed {
+	for _, t := range slices.Clone(e.state.Queue) {
+		if !x.Deposed && e.queued(t) {
 			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: NotBegun})
 		}
 	}

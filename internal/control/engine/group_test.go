@@ -44,3 +44,26 @@ func TestGroupRunsWholeOrStops(t *testing.T) {
 		}
 	}
 }
+
+func TestAStopSkipsEachMoveOfAGroupOnce(t *testing.T) {
+	var group []plan.Decision
+	for _, bundle := range names[:3] {
+		d := transfer(bundle, a, b)
+		d.Group = names[0]
+		group = append(group, d)
+	}
+	r := newRig(t, script{plans: [][]plan.Decision{group}})
+	r.failover()
+	r.now = r.now.Add(r.options.Interval)
+	r.observe()
+	skipped := map[string]int{}
+	out := r.engine.Step(r.now, engine.Stopping{Why: "stopped"})
+	for _, record := range out.Store {
+		if record.Outcome != nil {
+			skipped[record.Outcome.Decision.Bundle]++
+		}
+	}
+	if len(r.begun) != 1 || len(skipped) != 2 || skipped[names[0]] != 1 || len(out.Ended) > 0 {
+		t.Errorf("beside %d moves in flight, skipped %v and ended %d cycles", len(r.begun), skipped, len(out.Ended))
+	}
+}
