@@ -273,6 +273,8 @@ func (e *Engine) resume(k Command) (string, error) {
 	var ended []string
 	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
 		ended = append(ended, "the backoff has ended ("+why.Text+")")
+	} else if !guard.DefersBalancing(e.state.Guard, e.now.UnixMilli()).IsZero() {
+		ended = append(ended, "the backoff after slow moves has ended")
 	}
 	for _, id := range slices.Sorted(maps.Keys(e.state.Faults)) {
 		if e.now.UnixMilli() < e.state.Faults[id].until() {

@@ -73,3 +73,13 @@ func TestOnlyTerminatingPodsDrainToABrokerOnProbation(t *testing.T) {
 		}
 	}
 }
+
+func TestResumeEndsTheBackoffAfterSlowMoves(t *testing.T) {
+	r := newRig(t, script{})
+	r.replay.State.Guard.Pace = guard.Pace{At: r.now.UnixMilli(), SlowUntil: r.now.Add(5 * time.Minute).UnixMilli()}
+	r.failover()
+	r.ask(true, engine.CommandResume, nil)
+	if why := guard.DefersBalancing(r.replay.State.Guard, r.now.UnixMilli()); !why.IsZero() {
+		t.Errorf("balancing is still deferred: %v", why)
+	}
+}
