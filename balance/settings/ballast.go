@@ -90,7 +90,7 @@ type Ballast struct {
 
 	// Balance: the strategy Hindsight.
 
-	BallastBalanceTolerance float64       `key:"ballastBalanceTolerance" type:"double" default:"7" unit:"percent" range:"1..100" group:"Balance" doc:"Hindsight: lasting load above the fair share that starts a rebalance; halved after 20 minutes without one, and widened by headroom and volatile traffic"`
+	BallastBalanceTolerance float64       `key:"ballastBalanceTolerance" type:"double" default:"7" unit:"percent" range:"1..100" group:"Balance" doc:"Hindsight: lasting load above the fair share that starts a rebalance; halved once after a start or a change of brokers, and widened by headroom and volatile traffic"`
 	BallastBalanceMemory    time.Duration `key:"ballastBalanceMemory" type:"duration" default:"3m" range:"0s.." group:"Balance" doc:"Hindsight: half-life of a bundle's load history; 0s = all samples have equal weight"`
 	BallastBalanceQuiet     time.Duration `key:"ballastBalanceQuiet" type:"duration" default:"4m" range:"0s.." group:"Balance" doc:"Hindsight: delay after a broker leaves or restarts, shortened under overload; 0s = no delay"`
 
