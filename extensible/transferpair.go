@@ -259,6 +259,10 @@ func (s *shedding) decide(p *pair, b *event.BundleLoad, source, destination stri
 func (s *shedding) explain(p *pair, std float64) {
 	for i, x := range s.causes {
 		d := &s.plan.Decisions[p.first+i]
+		if s.tr == nil { // collecting the numbers takes a seventh of a small cluster's cycle
+			d.Why = s.tr.Because(*x.code)
+			continue
+		}
 		d.Why = s.tr.Because(*x.code,
 			plan.N("sourceLoad", p.sourceLoad), plan.N("destinationLoad", p.destinationLoad), plan.N("avg", s.avg),
 			plan.N("std", std), plan.N("targetStd", s.conf.LoadBalancerBrokerLoadTargetStd), plan.N("target", p.target),

@@ -230,7 +230,9 @@ func (s *shedding) due() bool {
 func (s *shedding) conclude() {
 	if n := len(s.plan.Decisions); n > 0 {
 		s.st.HitCount = 0
-		s.plan.Outcome = s.tr.Because(planned, s.stdNumbers(plan.N("decisions", n), plan.N("pairs", s.pairs))...)
+		if s.plan.Outcome = s.tr.Because(planned); s.tr != nil {
+			s.plan.Outcome = planned.Because(s.stdNumbers(plan.N("decisions", n), plan.N("pairs", s.pairs))...)
+		}
 		return
 	}
 	condition := plan.S("condition", "no condition")
