@@ -16,8 +16,8 @@ import (
 
 var queryResult = regexp.MustCompile(`(?s)^\s*[\[{].*"(status|metric|values)"\s*:|"resultType"\s*:`)
 
-// IsQueryResult reports whether a text looks like a JSON answer of Prometheus.
-func IsQueryResult(text string) bool { return queryResult.MatchString(text) }
+// IsQueryResult reports whether a text begins like a JSON answer of Prometheus.
+func IsQueryResult(text string) bool { return queryResult.MatchString(text[:min(len(text), 1<<20)]) }
 
 const rangeQueryAdvice = "save the answer of /api/v1/query_range, such as for the query pulsar_rate_in"
 
