@@ -46,12 +46,13 @@ func reasons(cy *engine.Cycle) []plan.Reason {
 }
 
 // entries are the decisions that are wanted, the newest first, at most so many. more says that there are older ones.
-func entries(records []engine.Record, names terminal.Names, s sought, most int) (out []status.Entry, more bool) {
+func entries(records []engine.Record, names terminal.Names, s sought, most int,
+	render func(*logtext.Item, terminal.Names) status.Entry) (out []status.Entry, more bool) {
 	for _, x := range slices.Backward(logtext.Fold(records)) {
 		if !s.match(&x) {
 			continue
 		}
-		e := x.Entry(names)
+		e := render(&x, names)
 		if last := len(out) - 1; last >= 0 && e.Code != "" && out[last].Code == e.Code {
 			out[last].From, out[last].Times = e.From, out[last].Times+1
 			continue

@@ -36,7 +36,7 @@ func (a *api) decisions() {
 	get(a, "/decisions", "List decisions, newest first",
 		func(_ context.Context, in *asked) (out decisionsDocument, err error) {
 			f := sought{logtext.Filter{Broker: in.Broker, Bundle: in.Bundle, Since: in.From}, in.Code, in.Until}
-			out.Decisions, out.More = entries(a.hub.log.all(), a.hub.names(), f, in.Limit)
+			out.Decisions, out.More = entries(a.hub.log.all(), a.hub.names(), f, in.Limit, (*logtext.Item).Entry)
 			a.hub.mu.Lock()
 			out.Decisions, out.More = a.hub.roster.merge(out.Decisions, out.More, f, in.Limit)
 			a.hub.mu.Unlock()

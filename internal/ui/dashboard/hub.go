@@ -197,11 +197,9 @@ func (h *Hub) recent(n *status.Now) {
 		}
 	}
 	n.Absent = h.log.state().Absent
-	n.Entries, _ = entries(records[max(0, len(records)-recentRecords):], names, sought{}, keptEntries)
+	n.Entries, _ = entries(records[max(0, len(records)-recentRecords):], names, sought{}, keptEntries,
+		(*logtext.Item).Headline)
 	n.Entries, _ = h.roster.merge(n.Entries, false, sought{}, keptEntries)
-	for i := range n.Entries {
-		n.Entries[i].Moves = nil
-	}
 }
 
 func (h *Hub) replace(change func(*status.Now)) {

@@ -71,13 +71,22 @@ func (x *Item) AsCycle() *engine.Cycle {
 
 // Entry tells an item in one line: what it has moved, or else what ballast log says of it.
 func (x *Item) Entry(names brokername.Names) status.Entry {
+	e := x.Headline(names)
+	if x.Kind == engine.KindPlan {
+		e.Moves = status.Groups(x.AsCycle().Plan.Decisions, names)
+	}
+	return e
+}
+
+// Headline is Entry without the moves.
+func (x *Item) Headline(names brokername.Names) status.Entry {
 	e := status.Entry{Kind: string(x.Kind), From: x.At, To: x.At, Times: 1, Text: names.In(Line(*x.Record))}
 	if x.Kind != engine.KindPlan {
 		return e
 	}
 	cy, r := x.AsCycle(), *x.Record
 	r.Unchanged = false
-	e.Kind, e.Cycle, e.Text, e.Moves = "", x.Cycle, names.In(Brief(r)), status.Groups(cy.Plan.Decisions, names)
+	e.Kind, e.Cycle, e.Text = "", x.Cycle, names.In(Brief(r))
 	if e.Code = Gist(r); len(cy.Verdict.Refused) > 0 {
 		e.Held = "blocked: " + names.In(cy.Verdict.Refused[0].Why.Readable())
 		if len(cy.Verdict.Run) == 0 {
