@@ -26,6 +26,8 @@ const (
 
 	// The pause between two rounds is rollCallEvery, or pausePerBroker for each broker if that is longer.
 	rollCallEvery, pausePerBroker = 500 * time.Millisecond, 10 * time.Millisecond
+	// A round is due once a read has taken slowRead. Otherwise the pause is quietFactor times as long.
+	slowRead, quietFactor = 250 * time.Millisecond, 4
 	// A starved broker can answer each of many requests just in time. Answers that take lateAnswer or more therefore use
 	// up CommandPatience, down to leastPatience. A longer patience was asked for, and holds for every request.
 	lateAnswer, leastPatience = 500 * time.Millisecond, time.Second
@@ -36,14 +38,15 @@ const (
 	readsAfter, lateRead = 2 * time.Second, time.Second
 )
 
-// RollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request up to
-// twice a second, and abandons for good a broker that takes too long while half of them answer. All reads that need
-// that broker, also through a redirect or a topic, then fail at once and name it. Slowness that brokers share, or that
-// of a large answer, abandons nobody. A nil RollCall abandons nobody either.
+// RollCall keeps a starved or frozen broker from delaying a command. While a read is slow, it sends every broker a
+// trivial request up to twice a second, and abandons for good a broker that takes too long while half of them answer.
+// All reads that need that broker, also through a redirect or a topic, then fail at once and name it. Slowness that
+// brokers share, or that of a large answer, abandons nobody. A nil RollCall abandons nobody either.
 type RollCall struct {
 	patience time.Duration
 	spent    map[string]time.Duration // by id: on late answers; only round uses it
 	calls    fetch.Group
+	slow     chan struct{} // holds one if a read has been slow since the last round began
 
 	mu        sync.Mutex
 	ids       map[string]string // host:port of a broker's admin API to its id
@@ -70,7 +73,7 @@ func Independent(ctx context.Context) context.Context {
 func New(patience time.Duration) *RollCall {
 	return &RollCall{patience: patience, spent: map[string]time.Duration{},
 		ids: map[string]string{}, abandoned: map[string]bool{}, topics: map[string]string{},
-		changed: make(chan struct{})}
+		changed: make(chan struct{}), slow: make(chan struct{}, 1)}
 }
 
 // Start calls the roll until Stop is called. The client's requests must go through Intercept.
@@ -81,12 +84,29 @@ func (r *RollCall) Start(client *admin.Client) {
 			if len(ids) == 0 { // once, because the list can come from the slow broker
 				ids, _ = client.BrokerIDs(ctx) // an error fails the command too
 			}
+			pause := max(rollCallEvery, time.Duration(len(ids))*pausePerBroker)
+			select {
+			case <-r.slow:
+			case <-time.After((quietFactor - 1) * pause): // a subscription can wait without any request
+			case <-ctx.Done():
+				return
+			}
 			r.round(ctx, client, ids)
-			if (cluster.SystemClock{}).Sleep(ctx, max(rollCallEvery, time.Duration(len(ids))*pausePerBroker)) != nil {
+			if (cluster.SystemClock{}).Sleep(ctx, pause) != nil {
 				return
 			}
 		}
 	})
+}
+
+// timed makes a round due if a read is slow. The caller must call done when it has been answered.
+func (r *RollCall) timed() (done func() bool) {
+	return time.AfterFunc(slowRead, func() {
+		select {
+		case r.slow <- struct{}{}:
+		default:
+		}
+	}).Stop
 }
 
 // Stop cancels the roll call's requests and waits for them.
@@ -262,6 +282,7 @@ func (r *RollCall) Intercept(req *http.Request, next http.RoundTripper) (*http.R
 		return nil, err
 	}
 	ctx, done := r.bound(req.Context(), func(context.Context) error { return r.refuse(req.URL) })
+	defer r.timed()()
 	resp, err := next.RoundTrip(req.WithContext(ctx))
 	if err != nil {
 		defer done()

@@ -58,7 +58,9 @@ func (l impatientLog) opening(ctx context.Context, topic string) (context.Contex
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, why)
 	ctx, done := l.bound(ctx, topic)
+	answered := l.roll.timed()
 	return ctx, func() {
+		answered()
 		done()
 		cancel()
 	}
