@@ -16,16 +16,17 @@ const (
 	Hold = 5_000
 	// Life is how long readings count.
 	Life = 60_000
+	// SlowMargin is how far a slow probe exceeds twice the usual one.
+	SlowMargin = 20
 
-	slowMargin = 20     // by which a slow probe exceeds twice the usual one
-	trendTime  = 10_000 // over which queues are compared
-	checkGap   = 1_000  // between two checks, unless the broker or the cycles are slow
+	trendTime = 10_000 // over which queues are compared
+	checkGap  = 1_000  // between two checks, unless the broker or the cycles are slow
 	// shorter is the fraction of their recent peak below which queues count as getting shorter.
 	shorter = 0.9
 )
 
 // Slow reports whether the latest probe took much longer than usual.
-func Slow(r *loadstate.DelayReadings) bool { return r.Usual > 0 && r.Probe > 2*r.Usual+slowMargin }
+func Slow(r *loadstate.DelayReadings) bool { return r.Usual > 0 && r.Probe > 2*r.Usual+SlowMargin }
 
 // Waits reports whether the latest check of the data path found clients waiting, or the broker is stalled.
 func Waits(r *loadstate.DelayReadings) bool {

@@ -23,7 +23,7 @@ type PlanOptions struct {
 	Expected int           // expected number of brokers; 0 if unknown
 	// Sketch lets Present skip the anti-affinity groups of a cluster with many namespaces, unless they can matter.
 	Sketch bool
-	// TrafficOnly lets it skip them in any case, because only the bundles' owners and traffic are shown.
+	// TrafficOnly lets it skip them in any case, and the probes, because only the bundles' owners and traffic are shown.
 	TrafficOnly bool
 
 	loadOnly bool // the moves are not shown
@@ -37,7 +37,8 @@ const costRounds = 4
 func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
 	end, sketch := time.Now().Add(o.Wait), o.Sketch || o.TrafficOnly
 	seen, err := Observe(ctx, c, ObserveOptions{Orders: &o.Orders, Wait: o.Wait,
-		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports, Sketch: sketch}})
+		Following: connect.Following{Estimate: o.Estimate, Delay: !o.TrafficOnly, Reports: o.Orders.Reports,
+			Sketch: sketch}})
 	if err != nil {
 		return unobserved(err), 0, err
 	}

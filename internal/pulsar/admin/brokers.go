@@ -231,10 +231,10 @@ func (c *Client) each(n int, f func(int)) {
 
 // fill asks a broker for what it says about itself. Both requests run at once, because a busy broker delays each.
 func (c *Client) fill(ctx context.Context, b *balance.Broker) error {
-	var config map[string]string
+	var role brokerRole
 	var configured errgroup.Group
 	configured.Go(func() (err error) {
-		config, err = c.RuntimeConfigOf(ctx, b.ID)
+		role, err = c.roleOf(ctx, b.ID)
 		return err
 	})
 	version, err := c.Version(ctx, b.ID)
@@ -244,9 +244,7 @@ func (c *Client) fill(ctx context.Context, b *balance.Broker) error {
 	if err := cmp.Or(err, configured.Wait()); err != nil {
 		return err
 	}
-	b.LoadManager = config["loadManagerClassName"]
-	b.PersistentTopics = config["enablePersistentTopics"] == "true"
-	b.NonPersistentTopics = config["enableNonPersistentTopics"] == "true"
+	b.LoadManager, b.PersistentTopics, b.NonPersistentTopics = role.loadManager, role.persistent, role.nonPersistent
 	return nil
 }
 

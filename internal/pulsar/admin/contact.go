@@ -17,6 +17,7 @@ type contact struct {
 	hangs   bool
 	version string    // of Pulsar; "" = not read yet
 	ports   *identity // from its own configuration; nil = not read yet
+	role    *sharedRole
 	// The broker's clock is ahead of ours by between least and most.
 	least, most time.Duration
 }

@@ -64,11 +64,16 @@ func (k *topicKinds) judge() {
 	if k.extensible && (!k.surveyed || k.anyServes()) {
 		return
 	}
-	for _, broker := range slices.Backward(slices.Sorted(maps.Keys(k.disabled))) {
-		if key := k.disabled[broker]; key != "" {
-			k.refuse(fmt.Errorf("%w: %s is false on %s", cluster.ErrNoNonPersistent, key, cmp.Or(broker, "a broker")))
-			return
+	var lacking []string
+	for broker, key := range k.disabled {
+		if key != "" {
+			lacking = append(lacking, broker)
 		}
+	}
+	if len(lacking) > 0 {
+		broker := slices.Max(lacking)
+		k.refuse(fmt.Errorf("%w: %s is false on %s", cluster.ErrNoNonPersistent, k.disabled[broker],
+			cmp.Or(broker, "a broker")))
 	}
 }
 
@@ -108,7 +113,7 @@ func (c *Client) NonPersistentError(ctx context.Context) error {
 	defer cancel()
 	ids, _ := c.recentBrokerIDs(ctx) // without them, the broker that has answered stands for all
 	ids = k.unknown(ids)
-	c.each(len(ids), func(i int) { _, _ = c.RuntimeConfigOf(ctx, ids[i]) })
+	c.each(len(ids), func(i int) { _, _ = c.roleOf(ctx, ids[i]) })
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.surveyed = true
@@ -121,17 +126,19 @@ func (c *Client) AfterNonPersistentEnds(f func()) (stop func() bool) {
 	return context.AfterFunc(c.kinds.unusable, f)
 }
 
-var (
-	// marksBundle matches the requests in which Ballast chooses a non-persistent name. Those about the topics that a
-	// broker lists add no mark to that of the topic's own clients.
-	marksBundle = regexp.MustCompile(`/lookup/v2/topic/non-persistent/|/admin/v2/non-persistent/pulsar/system/`)
-	listsBundle = regexp.MustCompile(`/admin/v2/non-persistent/pulsar/system/0x[0-9a-f]{8}_0x[0-9a-f]{8}$`)
-)
+var listsBundle = regexp.MustCompile(`/admin/v2/non-persistent/pulsar/system/0x[0-9a-f]{8}_0x[0-9a-f]{8}$`)
+
+// marksBundle reports whether Ballast has chosen a non-persistent name in a request's path. Requests about the topics
+// that a broker lists add no mark to that of the topic's own clients.
+func marksBundle(path string) bool {
+	return strings.Contains(path, "/lookup/v2/topic/non-persistent/") ||
+		strings.Contains(path, "/admin/v2/non-persistent/pulsar/system/") && !listsBundle.MatchString(path)
+}
 
 // spareBundles wraps a webclient.Options.Intercept, which may be nil, so that no harmful name is sent.
 func (c *Client) spareBundles(send interceptor) interceptor {
 	return func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-		if path := r.URL.Path; marksBundle.MatchString(path) && !listsBundle.MatchString(path) {
+		if marksBundle(r.URL.Path) {
 			if err := c.NonPersistentError(r.Context()); err != nil {
 				return nil, webclient.Refuse("", err)
 			}

@@ -149,14 +149,10 @@ func (c *Client) loadReport(ctx context.Context, broker string) (document []byte
 
 // LoadManagerOf is the class name of the load manager that a broker runs, as its runtime configuration says.
 func (c *Client) LoadManagerOf(ctx context.Context, broker string) (string, error) {
-	config, err := c.RuntimeConfigOf(ctx, broker)
-	if err != nil {
-		return "", err
-	}
-	class := config["loadManagerClassName"]
-	if class == "" {
+	role, err := c.roleOf(ctx, broker)
+	if err == nil && role.loadManager == "" {
 		return "", webclient.Failure(ctx, "load manager of "+broker,
 			webclient.AnswerError("the runtime configuration has no loadManagerClassName"))
 	}
-	return class, nil
+	return role.loadManager, err
 }

@@ -23,7 +23,7 @@ var readTopicStats = readDigests[topicDigest]
 
 // readDigests reads broker-stats/topics, and orders the topics by bundle and name. It has the whole statistics of
 // only one topic in memory at a time.
-func readDigests[D topicDigest | namedDigest](r io.Reader) (out []TopicStats, listed []stuck.Listed, err error) {
+func readDigests[D digest](r io.Reader) (out []TopicStats, listed []stuck.Listed, err error) {
 	var all map[string]map[string]map[string]map[string]*D // by namespace, range, domain and name
 	in := &tokenLimit{Reader: bufio.NewReaderSize(r, 32<<10)}
 	in.decoder = jsontext.NewDecoder(in, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
@@ -46,7 +46,10 @@ func readDigests[D topicDigest | namedDigest](r io.Reader) (out []TopicStats, li
 			}
 		}
 	}
-	out, listed = slices.Grow(out, n), slices.Grow(listed, n)
+	_, sweeps := any((*D)(nil)).(*topicDigest)
+	if out = slices.Grow(out, n); sweeps {
+		listed = slices.Grow(listed, n)
+	}
 	var names []string
 	for _, bundle := range slices.Sorted(maps.Keys(bundles)) {
 		names = names[:0]
@@ -64,7 +67,7 @@ func readDigests[D topicDigest | namedDigest](r io.Reader) (out []TopicStats, li
 			}
 			d := topicDigest(*found)
 			d.stats.Topic, d.stats.Bundle, d.listed.Topic, d.listed.Bundle = name, bundle, name, bundle
-			if out = append(out, d.stats); swept(name, bundle) {
+			if out = append(out, d.stats); sweeps && swept(name, bundle) {
 				listed = append(listed, d.listed)
 			}
 		}
@@ -94,8 +97,26 @@ type topicDigest struct {
 	listed stuck.Listed
 }
 
-// namedDigest also has the names of the topic's clients, which only a search needs.
+// namedDigest has the names of the topic's clients, which only a search needs, instead of what a sweep needs.
 type namedDigest topicDigest
+
+// trafficDigest has only the topic's throughput. It skips the clients, which are most of a list.
+type trafficDigest topicDigest
+
+type digest interface {
+	topicDigest | namedDigest | trafficDigest
+}
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (d *trafficDigest) UnmarshalJSONFrom(in *jsontext.Decoder) error {
+	var s struct {
+		In  float64 `json:"msgThroughputIn"`
+		Out float64 `json:"msgThroughputOut"`
+	}
+	err := json.UnmarshalDecode(in, &s)
+	d.stats.MsgThroughputIn, d.stats.MsgThroughputOut = s.In, s.Out
+	return err
+}
 
 var topicAnswers = sync.Pool{New: func() any { return new(topicAnswer) }}
 
@@ -117,9 +138,10 @@ func (d *topicDigest) read(in *jsontext.Decoder, named bool) error {
 	}
 	s.names = slices.AppendSeq(s.names, maps.Keys(s.Subscriptions))
 	slices.Sort(s.names)
-	d.stats, d.listed = s.stats(), s.listed()
-	if named {
+	if d.stats = s.stats(); named {
 		d.stats.Parties = s.parties()
+	} else {
+		d.listed = s.listed()
 	}
 	return nil
 }

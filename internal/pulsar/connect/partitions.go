@@ -50,7 +50,7 @@ func (c *Cluster) partitioned(ctx context.Context, snap *balance.Snapshot) []bal
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; b.Stale.IsZero() {
 			g.Go(func() error {
-				topics, err := c.Admin.Topics(ctx, b.ID, partitionsListAge)
+				topics, err := c.Admin.TopicTraffic(ctx, b.ID, partitionsListAge)
 				mu.Lock()
 				defer mu.Unlock()
 				found.add(topics)
