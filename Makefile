@@ -3,8 +3,12 @@ ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image dist compat demo test test-slow simulate race lint lint-js lint-sh docs \
 	integration verify measure pulsar-image bench bench-cost bench-vs-pulsar clean
+# These tests of package connect are about size, and take minutes under the race detector. make verify runs them there.
+LARGE := TestReliefOfALargeBrokerStartsAtOnce|TestTransactionsInLargeBundlesArePinnedAhead|TestSteadyFootprint
+LARGE := $(LARGE)|TestKeptAnswersDoNotHideNewTransactions|TestAFailedCheckHidesNoOtherTransactionsFromATakeOver
+LARGE := $(LARGE)|TestRequestsToAHundredBrokers
 # connect takes as long as all the others, so it starts first.
-RACE ?= -skip '^TestLeadersComeAndGo$$' ./internal/pulsar/connect ./tableview/... ./topics \
+RACE ?= -skip '^(TestLeadersComeAndGo|$(LARGE))$$' ./internal/pulsar/connect ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
 	$(addprefix ./internal/pulsar/,brokerwatch precheck reporter rollcall source webclient writethrough)
 # Compilers and linters trade memory for time. Tests do not, because some measure memory.
@@ -83,6 +87,7 @@ verify measure: ## VERSION=5.0.1 runs on another Pulsar, GROUP=Outages selects a
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && VERSION='$(VERSION)' GROUP='$(GROUP)' RUN='$(value RUN)' \
 		deploy/ci/with-docker.sh go run ./integration/testreport $@
+	$(if $(filter verify,$@$(VERSION)$(GROUP)$(value RUN)),$(MAKE) race RACE="-run '$(LARGE)' ./internal/pulsar/connect")
 
 pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 3.0.7 or 5.0.1)
 	cd $(ROOT) && deploy/ci/with-docker.sh deploy/image/build.sh $(or $(VERSION),4.2.4)
