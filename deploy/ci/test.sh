@@ -15,7 +15,8 @@ run() {
   GOTESTSUM_JSONFILE=${GOTESTSUM_JSONFILE:+$GOTESTSUM_JSONFILE-$1} \
     go tool gotestsum --format pkgname --hide-summary skipped --raw-command -- "${@:2}" || status=1
 }
-test=(go test -json -vet=off -parallel 8) # many wait more than they compute
+# Many tests wait more than they compute. On two slow cores, cmd/ballast comes close to the default limit of 10m.
+test=(go test -json -vet=off -parallel 8 -timeout 20m)
 
 if [ "$part" = quick ]; then
   run quick "${test[@]}" -skip "^($names)\$" "$@" "${quick[@]}"
