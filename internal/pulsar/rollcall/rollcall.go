@@ -99,14 +99,18 @@ func (r *RollCall) Start(client *admin.Client) {
 	})
 }
 
-// timed makes a round due if a read is slow. The caller must call done when it has been answered.
-func (r *RollCall) timed() (done func() bool) {
-	return time.AfterFunc(slowRead, func() {
+// timed makes rounds due for as long as a read is slow. Its context must end with it.
+func (r *RollCall) timed(ctx context.Context) {
+	time.AfterFunc(slowRead, func() {
+		if ctx.Err() != nil {
+			return
+		}
 		select {
 		case r.slow <- struct{}{}:
 		default:
 		}
-	}).Stop
+		r.timed(ctx)
+	})
 }
 
 // Stop cancels the roll call's requests and waits for them.
@@ -282,7 +286,7 @@ func (r *RollCall) Intercept(req *http.Request, next http.RoundTripper) (*http.R
 		return nil, err
 	}
 	ctx, done := r.bound(req.Context(), func(context.Context) error { return r.refuse(req.URL) })
-	defer r.timed()()
+	r.timed(ctx)
 	resp, err := next.RoundTrip(req.WithContext(ctx))
 	if err != nil {
 		defer done()

@@ -58,9 +58,8 @@ func (l impatientLog) opening(ctx context.Context, topic string) (context.Contex
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, why)
 	ctx, done := l.bound(ctx, topic)
-	answered := l.roll.timed()
+	l.roll.timed(ctx)
 	return ctx, func() {
-		answered()
 		done()
 		cancel()
 	}
