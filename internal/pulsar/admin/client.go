@@ -30,6 +30,7 @@ type Client struct {
 
 	noBundleLists atomic.Bool // a proxy or the permissions refuse the first request of askOwner
 	direct        atomic.Bool // a broker has answered at its own address, so they are not all behind a proxy
+	reconfigured  atomic.Bool // this client has changed the dynamic configuration
 	lists         topicLists
 	kinds         *topicKinds
 	defaultLimits atomic.Pointer[clientLimits] // of the last configuration that was read

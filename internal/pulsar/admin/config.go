@@ -1,13 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
@@ -34,47 +32,6 @@ func (c *Client) RuntimeConfigOf(ctx context.Context, broker string) (config map
 		c.noteConfig(broker, config)
 	}
 	return config, err
-}
-
-// roleLife is how long a brokerRole is reused. A process that starts asks for it three times within that time.
-const roleLife = 2 * time.Second
-
-// brokerRole is what a broker's configuration says about its part in the cluster.
-type brokerRole struct {
-	loadManager               string
-	persistent, nonPersistent bool // it serves such topics
-}
-
-// sharedRole is the last brokerRole of one broker.
-type sharedRole struct {
-	turn chan struct{} // holds one while it is read; guards the rest
-	role brokerRole
-	at   time.Time
-}
-
-// roleOf reads a broker's role, or shares a read that is in flight or has just succeeded.
-func (c *Client) roleOf(ctx context.Context, broker string) (brokerRole, error) {
-	var s *sharedRole
-	c.noteContact(broker, func(k *contact) {
-		k.role = cmp.Or(k.role, &sharedRole{turn: make(chan struct{}, 1)})
-		s = k.role
-	})
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-ctx.Done():
-		return brokerRole{}, webclient.Failure(ctx, "runtime configuration of "+broker, ctx.Err())
-	}
-	if time.Since(s.at) < roleLife {
-		return s.role, nil
-	}
-	config, err := c.RuntimeConfigOf(ctx, broker)
-	if err != nil {
-		return brokerRole{}, err
-	}
-	s.at, s.role = time.Now(), brokerRole{loadManager: config["loadManagerClassName"],
-		persistent: config["enablePersistentTopics"] == "true", nonPersistent: config["enableNonPersistentTopics"] == "true"}
-	return s.role, nil
 }
 
 // noteConfig keeps what later requests depend on from the configuration of a broker, or with "" of any.
@@ -113,6 +70,7 @@ func (c *Client) SetDynamicConfig(ctx context.Context, key, value string) error 
 	if key == "" || value == "" {
 		return webclient.Refuse(op, errors.New("the admin API accepts no empty key or value; delete the key instead"))
 	}
+	c.reconfigured.Store(true)
 	return c.WriteIdempotent(ctx, op,
 		webclient.Request{Method: http.MethodPost, Path: dynamicConfig + webclient.Path(key, value)})
 }
@@ -124,6 +82,7 @@ func (c *Client) DeleteDynamicConfig(ctx context.Context, key string) error {
 	if key == "" {
 		return webclient.Refuse(op, errors.New("the key is empty"))
 	}
+	c.reconfigured.Store(true)
 	return c.WriteIdempotent(ctx, op,
 		webclient.Request{Method: http.MethodDelete, Path: dynamicConfig + webclient.Path(key)})
 }

@@ -15,9 +15,9 @@ import (
 type contact struct {
 	delay   time.Duration
 	hangs   bool
-	version string    // of Pulsar; "" = not read yet
-	ports   *identity // from its own configuration; nil = not read yet
-	role    *sharedRole
+	version string     // of Pulsar; "" = not read yet
+	ports   *identity  // from its own configuration; nil = not read yet
+	role    *firstRole // nil = not read yet
 	// The broker's clock is ahead of ours by between least and most.
 	least, most time.Duration
 }

@@ -74,10 +74,11 @@ func (c *Client) TopicStats(ctx context.Context, broker string) ([]TopicStats, e
 	return slices.Clone(topics), err
 }
 
-// TopicTraffic is Topics for a caller that needs only the names, bundles and throughputs of many brokers' topics. Unless
-// it can reuse a list, it decodes nothing else, and keeps nothing.
+// TopicTraffic is Topics for a caller that needs only the names, bundles and throughputs of many brokers' topics.
+// Unless it can reuse a list, it decodes nothing else, and keeps nothing.
 func (c *Client) TopicTraffic(ctx context.Context, broker string, maxAge time.Duration) ([]TopicStats, error) {
-	if last := c.lists.of(broker).State(); last.Running != nil || last.Value != nil && time.Since(last.Value.at) < maxAge {
+	last := c.lists.of(broker).State()
+	if ctx.Err() != nil || last.Running != nil || last.Value != nil && time.Since(last.Value.at) < maxAge {
 		return c.Topics(ctx, broker, maxAge)
 	}
 	topics, _, err := c.readTopicList(ctx, broker, readDigests[trafficDigest])
