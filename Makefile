@@ -87,7 +87,8 @@ verify measure: ## VERSION=5.0.1 runs on another Pulsar, GROUP=Outages selects a
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && VERSION='$(VERSION)' GROUP='$(GROUP)' RUN='$(value RUN)' \
 		deploy/ci/with-docker.sh go run ./integration/testreport $@
-	$(if $(filter verify,$@$(VERSION)$(GROUP)$(value RUN)),$(MAKE) race RACE="-run '$(LARGE)' ./internal/pulsar/connect")
+	$(if $(filter verify,$@$(VERSION)$(GROUP)$(value RUN)), \
+		$(MAKE) -C $(ROOT) race RACE="-run '$(LARGE)' ./internal/pulsar/connect")
 
 pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 3.0.7 or 5.0.1)
 	cd $(ROOT) && deploy/ci/with-docker.sh deploy/image/build.sh $(or $(VERSION),4.2.4)
