@@ -61,8 +61,8 @@ ballast:
   gracePeriod: 90
   resources:
     requests:
-      memory: 256Mi
-      cpu: 150m
+      memory: 384Mi
+      cpu: 300m
   probe:
     liveness:
       enabled: true
