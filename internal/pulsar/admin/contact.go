@@ -9,15 +9,16 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
 // contact is what the requests to one broker have shown.
 type contact struct {
 	delay   time.Duration
 	hangs   bool
-	version string     // of Pulsar; "" = not read yet
-	ports   *identity  // from its own configuration; nil = not read yet
-	role    *firstRole // nil = not read yet
+	version string                   // of Pulsar; "" = not read yet
+	ports   *identity                // from its own configuration; nil = not read yet
+	role    *fetch.Value[brokerRole] // its first read; nil = not read yet
 	// The broker's clock is ahead of ours by between least and most.
 	least, most time.Duration
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -17,31 +18,31 @@ type brokerRole struct {
 	persistent, nonPersistent bool // it serves such topics
 }
 
-// firstRole is the first read of a broker's role.
-type firstRole struct {
-	began time.Time
-	done  chan struct{} // closed once role and err are set
-	role  brokerRole
-	err   error
-}
-
 // roleOf reads a broker's role, or shares the first read of it.
 func (c *Client) roleOf(ctx context.Context, broker string) (brokerRole, error) {
-	own := &firstRole{began: time.Now(), done: make(chan struct{})}
-	first := own
+	var first *fetch.Value[brokerRole]
 	c.noteContact(broker, func(k *contact) {
-		if k.role == nil {
-			k.role = own
-		}
+		k.role = cmp.Or(k.role, new(fetch.Value[brokerRole]))
 		first = k.role
 	})
-	if left := roleLife - time.Since(first.began); first != own && left > 0 && !c.reconfigured.Load() &&
-		fetch.Wait(ctx, left, first.done) && first.err == nil {
-		return first.role, nil
+	read := func(context.Context) (brokerRole, error) { return c.readRole(ctx, broker) }
+	if first.State().Started.IsZero() && first.Refresh(&fetch.Group{Inline: true}, time.Now(), roleLife, read) != nil {
+		s := first.State()
+		return s.Value, s.Err
 	}
-	defer close(own.done)
+	s := first.State()
+	left := roleLife - time.Since(s.Started)
+	if left > 0 && !c.reconfigured.Load() && fetch.Wait(ctx, left, s.Running) && first.State().Err == nil {
+		return first.State().Value, nil
+	}
+	return c.readRole(ctx, broker)
+}
+
+func (c *Client) readRole(ctx context.Context, broker string) (brokerRole, error) {
 	config, err := c.RuntimeConfigOf(ctx, broker)
-	own.err, own.role = err, brokerRole{loadManager: config["loadManagerClassName"],
-		persistent: config["enablePersistentTopics"] == "true", nonPersistent: config["enableNonPersistentTopics"] == "true"}
-	return own.role, err
+	return brokerRole{
+		loadManager:   config["loadManagerClassName"],
+		persistent:    config["enablePersistentTopics"] == "true",
+		nonPersistent: config["enableNonPersistentTopics"] == "true",
+	}, err
 }
