@@ -179,7 +179,8 @@ func TestRestartGateOnThePages(t *testing.T) {
 			a.stderr = stderr
 			return out, stderr, a.execute(t.Context(), []string{"restart-gate", "-o", "json"})
 		}
-		awaitText(t, "the lamp", "It is safe to restart a broker: all 6 are registered, and no bundle is in flight.", lamp)
+		awaitText(t, "the lamp",
+			"It is safe to restart a broker: all 6 are registered, and no bundle is in flight.", lamp)
 		if out, stderr, code := gate(); code != exitOK {
 			t.Errorf("the command says %s%s", out, stderr)
 		}

@@ -7,6 +7,22 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
+// planGroup returns a rig that has planned one group of three moves, within a budget of bundles; 0 = none.
+func planGroup(t *testing.T, budget int) *rig {
+	var group []plan.Decision
+	for _, bundle := range names[:3] {
+		d := transfer(bundle, a, b)
+		d.Group = names[0]
+		group = append(group, d)
+	}
+	r := newRig(t, script{plans: [][]plan.Decision{group}})
+	r.options.Limits.BundlesPerCycle = budget
+	r.failover()
+	r.now = r.now.Add(r.options.Interval)
+	r.observe()
+	return r
+}
+
 func TestGroupRunsWholeOrStops(t *testing.T) {
 	for name, tc := range map[string]struct {
 		first  engine.Result
@@ -18,17 +34,7 @@ func TestGroupRunsWholeOrStops(t *testing.T) {
 		"a move is skipped":  {first: engine.Skipped, begun: 1},
 		"the budget is less": {budget: 2},
 	} {
-		var group []plan.Decision
-		for _, bundle := range names[:3] {
-			d := transfer(bundle, a, b)
-			d.Group = names[0]
-			group = append(group, d)
-		}
-		r := newRig(t, script{plans: [][]plan.Decision{group}})
-		r.options.Limits.BundlesPerCycle = tc.budget
-		r.failover()
-		r.now = r.now.Add(r.options.Interval)
-		r.observe()
+		r := planGroup(t, tc.budget)
 		var begun []string
 		for len(r.begun) > 0 {
 			m := r.begun[0]
@@ -46,16 +52,7 @@ func TestGroupRunsWholeOrStops(t *testing.T) {
 }
 
 func TestAStopSkipsEachMoveOfAGroupOnce(t *testing.T) {
-	var group []plan.Decision
-	for _, bundle := range names[:3] {
-		d := transfer(bundle, a, b)
-		d.Group = names[0]
-		group = append(group, d)
-	}
-	r := newRig(t, script{plans: [][]plan.Decision{group}})
-	r.failover()
-	r.now = r.now.Add(r.options.Interval)
-	r.observe()
+	r := planGroup(t, 0)
 	skipped := map[string]int{}
 	out := r.engine.Step(r.now, engine.Stopping{Why: "stopped"})
 	for _, record := range out.Store {

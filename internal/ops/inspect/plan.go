@@ -23,7 +23,7 @@ type PlanOptions struct {
 	Expected int           // expected number of brokers; 0 if unknown
 	// Sketch lets Present skip the anti-affinity groups of a cluster with many namespaces, unless they can matter.
 	Sketch bool
-	// TrafficOnly lets it skip them in any case, and the probes, because only the bundles' owners and traffic are shown.
+	// TrafficOnly lets it skip them in any case, and the probes: only the bundles' owners and traffic are shown.
 	TrafficOnly bool
 
 	loadOnly bool // the moves are not shown

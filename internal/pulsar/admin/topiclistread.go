@@ -47,7 +47,8 @@ func readDigests[D digest](r io.Reader) (out []TopicStats, listed []stuck.Listed
 		}
 	}
 	_, sweeps := any((*D)(nil)).(*topicDigest)
-	if out = slices.Grow(out, n); sweeps {
+	out = slices.Grow(out, n)
+	if sweeps {
 		listed = slices.Grow(listed, n)
 	}
 	var names []string

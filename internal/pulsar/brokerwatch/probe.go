@@ -40,7 +40,7 @@ func (w *watch) probe(ctx context.Context, peers float64) bool {
 			break
 		}
 		r.Probe, w.slowest = min(r.Probe, millis(took)), max(w.slowest, millis(took))
-		// A first request may have had to connect. A command has just read the broker's load, so a prompt answer will do.
+		// A first request may have had to connect. A command has connected already, so a prompt answer will do.
 		firstRequest := r.Usual == 0 && try == 1 && (!w.o.Once || r.Probe >= delay.SlowMargin)
 		if !firstRequest && (!delay.Slow(&r) || suspected) {
 			break
