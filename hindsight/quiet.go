@@ -135,12 +135,16 @@ func (st *State) miss(snap *balance.Snapshot, before *history) {
 // leaving returns a broker that had its part and has handed nearly all of it to others since the history of before: it
 // is being stopped. What Ballast itself moved is no sign of that.
 func (b *history) leaving(before *history, moved []string) string {
-	if before == nil || b == before || len(b.minutes) == 0 || !slices.Equal(b.brokers, before.brokers) {
+	if before == nil || b == before || min(len(b.minutes), len(before.minutes)) == 0 ||
+		!slices.Equal(b.brokers, before.brokers) {
 		return ""
 	}
 	newest, gone, all := b.minutes[len(b.minutes)-1], make([]float64, len(b.brokers)), 0.0
 	for _, i := range b.moved {
-		if at := b.was[i]; at >= 0 && !slices.Contains(moved, b.names[i]) {
+		// The halves of a segment bring their traffic to bundles that have moved while they were empty.
+		at, then := b.was[i], slices.Index(before.names, b.names[i])
+		empty := then < 0 || before.traffic(before.latest().cost, int32(then)).Bytes() == 0
+		if at >= 0 && !empty && !slices.Contains(moved, b.names[i]) {
 			gone[at] += b.traffic(newest.cost, i).Bytes()
 		}
 	}

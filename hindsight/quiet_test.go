@@ -286,6 +286,18 @@ func TestSupposedLoadVanishes(t *testing.T) {
 	}
 }
 
+// A broker's traffic passes to bundles that it had while they were empty, as after the split of its only segment.
+func TestTrafficPassesToBundlesThatMovedEmpty(t *testing.T) {
+	w, m := evenTown(3, 3), manager()
+	w.bytes[2], w.bytes[5], w.bytes[8] = 15e6, 0, 0
+	_, st := w.cycle(m, m.NewState())
+	w.now += minute
+	w.bytes[2], w.bytes[5], w.bytes[8], w.owner[5], w.owner[8] = 0, 7.5e6, 7.5e6, 0, 1
+	if p, _ := m.Shed(w.look(), st, nil, nil); p.Outcome.Code == "QUIET" {
+		t.Errorf("nobody came or went: %s", p.Outcome.Text)
+	}
+}
+
 // A broker has 5 % more than its part. That is tolerated after a rebalance, but not after a mere relief.
 func TestASmallExcessIsFixedOnlyOnce(t *testing.T) {
 	for name, c := range map[string]struct {

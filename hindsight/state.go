@@ -27,6 +27,8 @@ type State struct {
 	// Planned is when bundles last had to move, Unix ms. Plans that relieve a saturated broker do not count: how much it
 	// is asked for shows only then.
 	Planned int64 `json:"planned,omitempty"`
+	// Left is the largest skew just after that plan, if it followed a surge.
+	Left float64 `json:"left,omitempty"`
 	// Surged is when a surge was last relieved, Unix ms.
 	Surged int64 `json:"surged,omitempty"`
 	// Lost are the brokers that went within the last hour.

@@ -22,11 +22,14 @@ const (
 
 	maxMargin = 0.9 // however volatile the traffic, baselines at about twice the fair share are fixed
 	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished (big-bundles)
+	mostLeft  = 3   // times the tolerance: a rebalance that leaves more is finished when it can be
 
 	holdTime        = 2 * time.Minute  // recent skew must last this long,
 	jobHoldTime     = 20 * time.Minute // or this long on a cluster with recurring peaks (hourly-batch),
 	backlogHoldTime = 30 * time.Minute // or this long if it comes from reads alone (catch-up),
 	backlogFactor   = 1.15             // which raise outbound over inbound traffic by this factor
+
+	aftermath = 20 * time.Minute // of a surge: until then, it can distort a rebalance
 
 	volatilityLag     = 5     // minutes over which a change of share is measured
 	volatilitySamples = 120   // one a minute
@@ -79,6 +82,7 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
 	st.Tolerated = nil
+	left := st.leftOver(latest, t.tolerance, now, a.surged)
 	glimpsed := st.Planned == 0 && a.age < stepMinutes && !snap.Preview // TestASmallExcessMustBeWatched
 
 	// Until then, the previous leader had more history to judge by (TestFailoverCausesNoMoves).
@@ -88,7 +92,7 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 	for i, id := range a.brokers {
 		lasting, recent := s.limits(&t, st, a, i)
 		looksLasting := a.active[i] && latest[i]-1 > lasting
-		lasting = max(lasting, st.inherited[id])
+		lasting, recent = max(lasting, st.inherited[id], left), max(recent, left)
 		allowance := sigmas * a.noise[i]
 		skew, x := a.excess[i]-allowance, &t.brokers[i]
 		if *x = (plan.Trigger{State: plan.Balanced, Threshold: 1 + allowance + lasting, Wait: never}); !a.active[i] {
@@ -131,6 +135,30 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 	}
 	st.skewed = skewed
 	return t
+}
+
+// leftOver returns the skew that is tolerated because a rebalance after a surge left it. That plan was as good as the
+// surge's noise and the relief's cooldowns allowed, and their passing is no reason to disconnect clients again.
+// surged is as in history.
+func (st *State) leftOver(shares []float64, tolerance float64, now, surged int64) float64 {
+	top := 0.0
+	for _, share := range shares {
+		if share-1 > top { // an idle pool's shares are not numbers
+			top = share - 1
+		}
+	}
+	switch {
+	case st.Rebalancing && st.Open > 0: // its moves are only advice, or are still to be made
+		st.Left = 0
+	case now-st.Planned <= holdTime.Milliseconds() && surged != 0 && now-surged*60_000 <= aftermath.Milliseconds():
+		st.Left = top
+	default:
+		st.Left = min(st.Left, top+tolerance/2) // a skew that has gone is a new one if it returns
+	}
+	if st.Left == 0 || st.Planned <= st.Changed || st.Left > mostLeft*tolerance {
+		return 0
+	}
+	return st.Left + goal
 }
 
 // holdTime is how long a skew must last before it is fixed. explained means that the baselines account for most of it.

@@ -129,7 +129,7 @@ func demoMachine(id string) simulate.Broker {
 // startDemoCluster returns the cluster of the demo, after it has run for demoPast.
 func startDemoCluster(ctx context.Context, seed uint64) (*simulate.Embedded, error) {
 	config := simulate.DemoCluster(seed)
-	config.Start = time.Now().Add(-demoPast).UnixMilli()
+	config.Start, config.Version = time.Now().Add(-demoPast).UnixMilli(), simulate.ScalableVersion
 	config.Queues = &simulate.Queues{LinkDelay: 150 * time.Millisecond}
 	config.Settings.LoadBalancerOverrideBrokerNicSpeedGbps = demoLinkKbit / 1e6 // also on a slowed link
 	for i, b := range config.Brokers {
@@ -230,8 +230,8 @@ func (d *demo) drive(ctx context.Context) error {
 // follow tells what is done, and in the end how even the cluster has become.
 func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 	var first, told status.Now
+	var moving status.Now     // the last cycle that found moves planned, in flight or just ended
 	var seen <-chan time.Time // ends the look at the uneven cluster
-	var movedAt int64         // Unix ms of the last cycle that found new moves
 	for {
 		now, changed := h.Latest()
 		if first.Cycle == 0 {
@@ -239,16 +239,15 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 		}
 		if now.Cycle != told.Cycle {
 			if m := now.Moved; m.Bundles > told.Moved.Bundles {
-				movedAt = now.At
+				moving = now
 				fmt.Fprintln(d.out, m)
 			}
 			told = now
 		}
-		patience := 3 * now.Interval / 2 // cycles come faster while a probe is slow
-		if now.Balance != status.Balanced {
-			patience = time.Minute.Milliseconds() // on a busy host, further moves can take a while
+		if len(now.Plan) > 0 {
+			moving = now
 		}
-		if told.Moved.Bundles > 0 && now.At-movedAt > patience {
+		if told.Moved.Bundles > 0 && settled(&moving, &now) {
 			d.summary(&first, &now)
 			if !d.options.stay {
 				return nil // the demo has shown what it can
@@ -278,6 +277,16 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// settled reports whether no more moves are expected. It counts both cycles and time, because cycles come faster while
+// a probe is slow, and more slowly on a busy host.
+func settled(moving, now *status.Now) bool {
+	cycles := int64(2)
+	if now.Balance != status.Balanced {
+		cycles = 12
+	}
+	return now.Cycle-moving.Cycle >= cycles && now.At-moving.At > cycles*now.Interval-now.Interval/2
 }
 
 // summary says how even the cluster was and is.

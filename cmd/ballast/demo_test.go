@@ -2,7 +2,6 @@ package main
 
 import (
 	"testing"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
@@ -22,10 +21,6 @@ func TestDemosHotBundleOverloadsItsBroker(t *testing.T) {
 		before := c.Sample(simulate.Usage).Peak
 		if err := heat(c); err != nil {
 			t.Fatal(err)
-		}
-		// The surge begins with the owner's next statistics.
-		for waited := 0; waited < 60 && c.Sample(simulate.Usage).Peak < 1; waited++ {
-			c.Run(time.Second)
 		}
 		if after := c.Sample(simulate.Usage).Peak; before > 0.85 || after < 1 || after > 1.1 {
 			t.Errorf("seed %d: the peak utilization went from %.2f to %.2f", seed, before, after)

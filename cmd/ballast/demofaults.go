@@ -28,6 +28,8 @@ const (
 	demoLinkShare = 0.7
 	// demoSchedule is how long scheduled messages pile up before they fall due.
 	demoSchedule = 20 * time.Second
+	// demoScalable has a trickle of traffic for demoWarmUp, so that its broker's statistics list it before its surge.
+	demoScalable, demoWarmUp = "topic://shop/clicks/live", 10 * time.Second
 )
 
 // hurts are the buttons of the page that do something to the cluster.
@@ -39,6 +41,7 @@ func (d *demo) hurts() []dashboard.Deed {
 	}
 	return []dashboard.Deed{
 		{Name: "Make a bundle hot", Do: on(heat)},
+		{Name: "Make a scalable topic hot", Do: on(heatScalable)},
 		{Name: "Fill the link of " + demoCongested, Do: on(fillLink)},
 		{Name: "Schedule messages", Do: on(scheduleMessages)},
 		{Name: "Make a topic stuck", Do: on(stickTopic(&d.stuck))},
@@ -54,18 +57,29 @@ func (d *demo) hurts() []dashboard.Deed {
 	}
 }
 
-// heat raises the traffic of the first bundle of a namespace until a broker is saturated. It begins with its owner's
-// next statistics, because ones that show only a part of it can lead to a relief before any overload is seen.
+// heat raises the traffic of the first bundle of a namespace until a broker is saturated.
 func heat(c *simulate.Cluster) error {
 	bundles := c.Snapshot().Bundles
 	at := slices.IndexFunc(bundles, func(b balance.Bundle) bool { return b.Namespace == "iot/sensors" })
-	c.AfterStatistics(bundles[at].Owner, func() {
-		for step := 0; step < 500 && c.Sample(simulate.Usage).Peak < 1; step++ {
-			if c.Scale(bundles[at].Name, 1.02) != nil {
-				return // it has been split meanwhile
-			}
+	for step := 0; step < 500 && c.Sample(simulate.Usage).Peak < 1; step++ {
+		if err := c.Scale(bundles[at].Name, 1.02); err != nil {
+			return err
 		}
-	})
+	}
+	return nil
+}
+
+// heatScalable creates a scalable topic whose only segment soon needs a whole link. Each half fits on a broker.
+func heatScalable(c *simulate.Cluster) error {
+	if c.Scalable(demoScalable) != nil {
+		return fmt.Errorf("%s is hot already: restart the demo to repeat this", demoScalable)
+	}
+	const messageBytes, copies = 2000, 2 // each message leaves for a bookie and for a consumer
+	hot := simulate.Messages(0.9*demoLinkKbit*1000/8/copies/messageBytes, messageBytes)
+	if err := c.AddScalable(demoScalable, hot.Times(0.02)); err != nil {
+		return err
+	}
+	c.After(demoWarmUp, func() { c.Scalable(demoScalable).SetTraffic(hot, false) })
 	return nil
 }
 

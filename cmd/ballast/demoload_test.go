@@ -14,13 +14,13 @@ import (
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
 
-const stepHalve = "Halve it"
+const stepHalve, stepScalable = "Halve it", "Make a scalable topic hot"
 
 // everyButton presses all buttons in any order, and then ends the faults that are left.
 func everyButton(seed uint64) (steps []demoStep) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	buttons := []string{stepHot, stepLink, "Schedule messages", "Make a topic stuck", stepUnreachable, stepRepair,
-		stepKill, stepRestart, stepDouble, stepDouble, stepHalve, stepHalve}
+		stepKill, stepRestart, stepDouble, stepDouble, stepHalve, stepHalve, stepScalable}
 	r.Shuffle(len(buttons), func(i, j int) { buttons[i], buttons[j] = buttons[j], buttons[i] })
 	for _, button := range buttons {
 		steps = append(steps, demoStep{button, []int{1, 4, 8, 15, 35}[r.IntN(5)]})

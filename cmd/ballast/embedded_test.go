@@ -34,7 +34,6 @@ func program(t *testing.T, environ []string, args ...string) *exec.Cmd {
 // The program, run as a user does, meets a simulated cluster: admin REST over HTTP, no Pulsar.
 func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 	t.Parallel()
-	c := embedded(t)
 	const roomy = " --set loadBalancerBrokerOverloadedThresholdPercentage=95" // the busiest broker is at about 85%
 	for _, step := range []struct {
 		args string
@@ -51,7 +50,8 @@ func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 		{"whatif --lose pulsar-broker-5:8080", 0, `pulsar-broker-5.* lost`},
 	} {
 		t.Run(step.args, func(t *testing.T) {
-			out, err := program(t, c, strings.Fields(step.args)...).CombinedOutput()
+			// The cluster stands still between requests, so a shared one would have stale reports for the later steps.
+			out, err := program(t, embedded(t), strings.Fields(step.args)...).CombinedOutput()
 			code := 0
 			if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 				code = exit.ExitCode()

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
@@ -45,6 +47,21 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// keepCycling ends a cycle now, and then as often as an instance does. After a minute without one, a page says so.
+func keepCycling(t *testing.T, hub *dashboard.Hub) {
+	end := func(n int64) {
+		hub.Ended(&engine.Cycle{N: n, At: time.Now().UnixMilli(), Mode: engine.Advise, Snapshot: crowd(3, 4)})
+	}
+	end(1)
+	var cycles sync.WaitGroup
+	t.Cleanup(cycles.Wait)
+	cycles.Go(func() {
+		for n := int64(2); (cluster.SystemClock{}).Sleep(t.Context(), 10*time.Second) == nil; n++ {
+			end(n)
+		}
+	})
+}
+
 // An open page says when it is not live and why, and becomes live again by itself, whatever happens behind it. The
 // clock of its machine may be off.
 func TestAnOpenPage(t *testing.T) {
@@ -58,7 +75,7 @@ func TestAnOpenPage(t *testing.T) {
 		server.Close()
 	})
 	s.address = server.URL
-	hub.Ended(&engine.Cycle{N: 1, At: time.Now().UnixMilli(), Mode: engine.Advise, Snapshot: crowd(3, 4)})
+	keepCycling(t, hub)
 	s.do("set the clock wrong", func(ctx context.Context, t *chromedp.Target) (v chromedp.Void, err error) {
 		_, err = cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
 			Source: `{ const now = Date.now; Date.now = () => now() + 7200000 }`})

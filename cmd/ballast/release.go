@@ -79,9 +79,10 @@ func (a *app) releaseRetention(ctx context.Context, s *session, skipReaders bool
 		err, advice = nil, "The running leader will restore it."
 	}
 	for _, r := range raised {
-		if !slices.ContainsFunc(left, func(l retention.Record) bool { return l.Scope == r.Scope }) {
+		ended := !slices.ContainsFunc(left, func(l retention.Record) bool { return l.Scope == r.Scope })
+		if ended && (r.Raises() || r.Lowers()) {
 			what := "temporary retention has ended"
-			if !r.Raises() {
+			if r.Lowers() {
 				what = "its merge threshold is restored, so Pulsar may merge its segments again"
 			}
 			fmt.Fprintf(a.stdout, "%s: %s\n", plaintext.Name(r.Scope), what)

@@ -17,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 func newWhatif(a *app) *cobra.Command {
@@ -89,7 +90,12 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			if p.Reassigned {
 				choice.Placer = "Ballast"
 			}
-			return a.print(p, func() { opstext.Whatif(a.stdout, p, choice.Placer) })
+			return a.print(p, func() {
+				opstext.Whatif(a.stdout, p, choice.Placer)
+				if r := p.Recommended; r != nil && snap.BundleIndex(r.Oversized) >= 0 {
+					terminal.Reasons(a.stdout, "Advice", l.HotSegment(ctx, &snap.Bundles[snap.BundleIndex(r.Oversized)]))
+				}
+			})
 		}),
 	}
 	cmd.Flags().StringSliceVar(&s.Lose, "lose", nil, "broker to remove, as host:port; repeatable")

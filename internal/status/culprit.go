@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -174,8 +175,16 @@ func (l *Load) indivisibleTopic(broker int) plan.Reason {
 		l.hasLargerPeer(broker, f) {
 		return plan.Reason{}
 	}
-	return noMove.Because(plan.S("broker", l.Brokers[broker].Name),
-		plan.S("why", "one topic or partition would overload any broker"))
+	id, why := l.Brokers[broker].Name, "one topic or partition would overload any broker"
+	if segment := f.Culprit().Segment; segment != "" {
+		why = segment + " would overload any broker"
+	}
+	for _, a := range l.cycle.Plan.Advice {
+		if a.Broker == id && a.Why.Code == engine.SplitDidNotHelp.ID {
+			why = a.Why.Readable()
+		}
+	}
+	return noMove.Because(plan.S("broker", id), plan.S("why", why))
 }
 
 // remedy is possibleRemedy, but does not call for brokers or splits that cannot help.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
@@ -41,9 +40,6 @@ type Looked struct {
 	Expiring string
 	// Topics answers Engine.TopicsWanted; nil if nothing was read.
 	Topics *splitplan.Topics
-	// Segments is culprit.HotSegments of the snapshot. It is an input of its own because recordings do not hold the data
-	// that it is computed from.
-	Segments map[string]culprit.Contributor
 }
 
 // Told lists the bundles that a draining broker still owns, checked with the cluster independently of the snapshot. On

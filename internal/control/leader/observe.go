@@ -12,7 +12,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/culprit"
 )
 
 const (
@@ -89,9 +88,6 @@ func (d *driver) look(ctx context.Context, owned []string) {
 		}
 		d.looked = max(time.Since(at), 1)
 		d.keeper.observed(x.Look.Snapshot) // a stalled broker can hold up the driver with a write
-		if x.Look.Snapshot != nil {
-			x.Segments = culprit.HotSegments(x.Look.Snapshot)
-		}
 		x.Config = d.readConfig(ctx, began, yielded)
 		if reader, ok := d.Cluster.(cluster.TopicReader); ok {
 			x.Topics = topics.Read(ctx, reader)

@@ -22,13 +22,18 @@ func (m *Mover) transactional(d plan.Decision) bool {
 	return m.o.Reported && event.IsOrdinary(d.Bundle) && advise.RisksCommits(d)
 }
 
-// hint is the destination that an unload names. A hint that stays on the leader fails a coordinator's lookup once its
-// broker has left, and Pulsar takes that for a finished commit. It stays whenever the destination takes the bundle
-// before a client asks, and can outlast the time until the namespace's first transaction.
-func (c *claim) hint(d plan.Decision) string {
+// avoidsHints reports whether a bundle uses transactions or can come to, so that its unload must leave no hint. A hint
+// that stays on the leader fails a coordinator's lookup once its broker has left, and Pulsar takes that for a finished
+// commit. It stays whenever the destination takes the bundle before a client asks.
+func (c *claim) avoidsHints(d plan.Decision) bool {
 	guarded := c.m.o.GuardsCommits != nil && c.m.o.GuardsCommits()
 	mayTransact := guarded && event.IsOrdinary(d.Bundle) && !c.leftToClients()
-	if c.racing || c.m.o.Hints != nil && (c.m.transactional(d) || mayTransact) {
+	return c.m.o.Hints != nil && (c.m.transactional(d) || mayTransact)
+}
+
+// hint is the destination that an unload names.
+func (c *claim) hint(d plan.Decision) string {
+	if c.racing || c.avoidsHints(d) {
 		return ""
 	}
 	return d.Destination
@@ -38,7 +43,9 @@ func (c *claim) hint(d plan.Decision) string {
 // lands. The admission has required consent for that.
 func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *claim, f *flight,
 	idle bool) engine.Outcome {
-	if c.racing = m.transactional(d) || c.keeperStalls(ctx, d); !m.transactional(d) { // there is no hint to use up
+	// Without a hint, a lookup at the leader would have it choose a broker, and take the bundle if it chooses itself.
+	c.racing = m.transactional(d) || c.avoidsHints(d) || c.keeperStalls(ctx, d)
+	if !m.transactional(d) {
 		return m.transfer(ctx, d, c, f, idle)
 	}
 	if m.resting(d.Bundle) {

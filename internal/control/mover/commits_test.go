@@ -55,3 +55,24 @@ func TestTransactionalBundleIsUnloadedOnceWithoutAHint(t *testing.T) {
 		}
 	}
 }
+
+// selfish is a cluster whose leader is the source, and chooses itself for a bundle that has no hint.
+type selfish struct{ *hinting }
+
+func (selfish) Leader(context.Context) (string, error) { return a, nil }
+
+func (s selfish) UseHint(context.Context, string, string) (bool, string, error) {
+	if s.owner == "" && s.hint == "" {
+		s.owner = a
+	}
+	return s.owner == "", "http://" + s.owner, nil
+}
+
+func TestLeaderIsNotAskedForABundleThatHasNoHint(t *testing.T) {
+	w := selfish{&hinting{wayward: &wayward{owner: a}}}
+	m := mover.New(mover.Options{Cluster: w, Owners: w, Hints: w, Clock: &testClock{}, Reported: true,
+		GuardsCommits: func() bool { return true }, Request: time.Minute, Verify: time.Minute, Poll: time.Second})
+	if out := m.Run(t.Context(), transfer(lower, a, c)); out.Result != engine.Done || out.Owner != c || w.hint != "" {
+		t.Errorf("%+v with the hint %q, want it on %s without one", out, w.hint, c)
+	}
+}

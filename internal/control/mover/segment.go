@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -52,41 +53,43 @@ func (m *Mover) splitSegment(ctx context.Context, d plan.Decision) (out engine.O
 }
 
 // placeHalves gives each half a broker of its own among a decision's receivers, as far as that disconnects no client.
-// A bundle that is on another broker than the source already stays there.
 func (m *Mover) placeHalves(ctx context.Context, d plan.Decision, bundles [2]string) []engine.Part {
-	parts, settled, taken := make([]engine.Part, len(bundles)), [2]bool{}, []string{}
+	parts, free := make([]engine.Part, len(bundles)), slices.Clone(d.Receivers)
+	var settled, unowned [2]bool
 	for i, bundle := range bundles {
-		o, _ := m.o.Owners.Owner(ctx, bundle) // one that cannot be read is looked up
+		o, err := m.o.Owners.Owner(ctx, bundle)
 		parts[i] = engine.Part{Bundle: bundle, Owner: o.Owner}
-		if settled[i] = o.Owner != "" && o.Owner != d.Source && !slices.Contains(taken, o.Owner); settled[i] {
-			taken = append(taken, o.Owner)
+		unowned[i] = err == nil && (o.State == event.Free || o.State == event.Init)
+		if at := slices.Index(free, o.Owner); at >= 0 {
+			settled[i], free = true, slices.Delete(free, at, at+1)
 		}
 	}
-	free := slices.DeleteFunc(slices.Clone(d.Receivers), func(id string) bool { return slices.Contains(taken, id) })
-	for i, p := range parts {
-		if settled[i] || len(free) == 0 || p.Bundle == d.Bundle || i > 0 && p.Bundle == parts[0].Bundle {
+	var moves sync.WaitGroup
+	for i, p := range slices.Clone(parts) {
+		if settled[i] || len(free) == 0 || p.Bundle == d.Bundle || i > 0 && p.Bundle == bundles[0] {
 			continue
 		}
 		move := plan.Decision{Action: plan.Transfer, Bundle: p.Bundle, Source: p.Owner, Destination: free[0], Why: d.Why,
 			Intent: plan.Intent{Kind: d.Purpose().Kind, Urgency: d.Purpose().Urgency}}
-		if parts[i].Owner = m.placeEmpty(ctx, move); parts[i].Owner == free[0] {
+		if p.Owner == "" || m.liveTopics(ctx, move).empty {
 			free = free[1:]
+			moves.Go(func() { parts[i].Owner = m.placeEmpty(ctx, move, unowned[i] || p.Owner != "") })
 		}
 	}
+	moves.Wait()
 	return parts
 }
 
-// placeEmpty brings a bundle without clients to its destination, and returns its owner, or "" if that is not known.
-func (m *Mover) placeEmpty(ctx context.Context, d plan.Decision) (owner string) {
+// placeEmpty brings a bundle without clients to its destination, and returns its owner, or "" if that is not known. A
+// bundle whose owner could not be read is not yet known to be empty.
+func (m *Mover) placeEmpty(ctx context.Context, d plan.Decision, empty bool) (owner string) {
 	if d.Source == "" {
 		if m.admit(ctx, d) != nil {
 			return ""
 		}
 		d.Source = m.assign(ctx, d.Bundle, d.Destination)
-	} else if !m.liveTopics(ctx, d).empty {
-		return d.Source
 	}
-	if d.Source == "" || d.Source == d.Destination {
+	if d.Source == "" || d.Source == d.Destination || !empty && !m.liveTopics(ctx, d).empty {
 		return d.Source
 	}
 	run := m.Run

@@ -81,7 +81,7 @@ func (m *Mover) moveBack(ctx context.Context, d plan.Decision, out *engine.Outco
 		f.version = o.Version
 	}
 	c := m.newClaim(d.Bundle, want)
-	c.returning = true
+	c.returning, c.racing = true, c.avoidsHints(way)
 	back := m.transfer(ctx, way, c, f, false)
 	out.Attempts += back.Attempts
 	if !back.Moved() {

@@ -18,6 +18,8 @@ type Look struct {
 	Balanced *Balanced     // what the cluster's own balancer did since the last look; nil = nothing, or nobody watches it
 	Health   Health        // set only for a leader
 	Dead     []string      // registered brokers that are confirmed dead; set only for a leader that can reassign
+	// Segments has the busiest segment of each broker, by its id.
+	Segments map[string]BusySegment
 
 	// Blind lists the load data that is unreadable or contradictory. While it is not empty, the cluster must not be
 	// reported as balanced. See CannotBalance for its extent.

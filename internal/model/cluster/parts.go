@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Brokers serve a topic in parts: the partitions of a partitioned topic, or the segments of a scalable one (Pulsar 5).
@@ -67,6 +70,11 @@ func (s Segment) Within(o Segment) bool {
 	return s.Topic == o.Topic && o.Start <= s.Start && s.End <= o.End && s.End-s.Start < o.End-o.Start
 }
 
+// SucceededBy reports whether a later segment of the same topic has taken over some of a segment's keys.
+func (s Segment) SucceededBy(o Segment) bool {
+	return o.ID > s.ID && o.Start <= s.End && s.Start <= o.End
+}
+
 // IsSegment reports whether a name is in the domain of segments.
 func IsSegment(name string) bool { return strings.HasPrefix(name, segmentDomain) }
 
@@ -88,8 +96,7 @@ func SealedAmong(names []string) map[string]bool {
 	}
 	for _, segments := range byTopic {
 		for _, s := range segments {
-			succeeds := func(o Segment) bool { return o.ID > s.ID && o.Start <= s.End && s.Start <= o.End }
-			if slices.ContainsFunc(segments, succeeds) {
+			if slices.ContainsFunc(segments, s.SucceededBy) {
 				sealed[s.String()] = true
 			}
 		}
@@ -130,3 +137,17 @@ func ParentTopic(name string) string {
 
 // WholeTopic returns the topic of a part, and any other name as it is.
 func WholeTopic(name string) string { return cmp.Or(ParentTopic(name), name) }
+
+// BundleWith returns the index of the bundle that has a hash in a namespace, or -1. While a bundle is being split, one
+// that has an owner comes first.
+func BundleWith(bundles []balance.Bundle, namespace string, hash uint32) int {
+	found := -1
+	for i := range bundles {
+		if b := &bundles[i]; b.Namespace == namespace && (found < 0 || bundles[found].Owner == "") {
+			if name, err := event.ParseBundle(b.Name); err == nil && name.Range.Contains(hash) {
+				found = i
+			}
+		}
+	}
+	return found
+}

@@ -32,6 +32,17 @@ type SegmentTraffic struct {
 	Sealed  bool
 }
 
+// BusySegment is an active segment, with the traffic that its producers cause now.
+type BusySegment struct {
+	Name  string `json:"name"`
+	Rates Rates  `json:"rates"`
+}
+
+// Lineage is a cluster that tells which active segments have taken over the keys of a sealed one.
+type Lineage interface {
+	Successors(ctx context.Context, segment string) ([]string, error)
+}
+
 // Sampled is a cluster whose brokers tell their live counters.
 type Sampled interface {
 	// ProcessCPU returns the CPU time that a broker's process has used.

@@ -65,7 +65,8 @@ func (f *Finding) Advise(c Capacity) *Advice {
 	case x.divisible() && c.Spare*f.During >= (1-fit)*x.During:
 		return &Advice{Text: "Split " + plaintext.Name(x.Segment) + ". Pulsar does that only at fixed thresholds, " +
 			"such as 50 MB/s.", Command: "ballast split " + plaintext.ShellWord(x.Segment) + " --execute",
-			SideEffect: "Stream consumers pause until they have read its backlog, and one hot key cannot be divided."}
+			SideEffect: "Stream consumers pause until they have read its backlog, and one hot key cannot be divided. " +
+				"Queue subscriptions are registered for good, or they would skip messages."}
 	case fit < leastFit, !strings.HasPrefix(x.Topic, "persistent://"): // pulsar-admin refuses the policies of others
 		return nil
 	case x.Reads:

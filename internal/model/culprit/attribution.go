@@ -13,23 +13,9 @@ func Attached(snap *balance.Snapshot) map[string]*Attribution {
 	return annex.Get[map[string]*Attribution](snap)
 }
 
-// HotSegments returns by broker the culprits of a snapshot that the split of a segment would divide, or nil.
-func HotSegments(snap *balance.Snapshot) (hot map[string]Contributor) {
-	for broker, a := range Attached(snap) {
-		if a == nil || !culpritOf(a).divisible() {
-			continue
-		}
-		if hot == nil {
-			hot = map[string]Contributor{}
-		}
-		hot[broker] = *culpritOf(a)
-	}
-	return hot
-}
-
-// Attribution says whose traffic an overloaded or delayed broker carries, and whose has grown. No decision but the
-// split of a segment depends on it. Before and During are per second in the Measure, and cover the topics that the
-// broker has had in its trouble. A name that ends in "…" was too long to be kept whole.
+// Attribution says whose traffic an overloaded or delayed broker carries, and whose has grown. No decision depends
+// on it. Before and During are per second in the Measure, and cover the topics that the broker has had in its trouble.
+// A name that ends in "…" was too long to be kept whole.
 type Attribution struct {
 	Pattern TrafficPattern `json:"pattern"`
 	Measure TrafficMeasure `json:"measure"`

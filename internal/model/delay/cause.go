@@ -156,7 +156,7 @@ func (c *comparison) find(broker int) finding {
 // hasBacklog reports whether topics are still working off what a confirmed delay has left. That is no fault of theirs.
 func hasBacklog(r *loadstate.DelayReadings, topics []loadstate.TopicWait) bool {
 	return r.Delayed && slices.ContainsFunc(topics, func(t loadstate.TopicWait) bool {
-		return t.CatchingUp && Wait(t, false) >= Noticeable && concurrent(r, t)
+		return t.CatchingUp && Waiting(t) && concurrent(r, t)
 	})
 }
 
@@ -175,8 +175,7 @@ func probesQueue(r *loadstate.DelayReadings, topics []loadstate.TopicWait) bool 
 
 // nearlyAllWaits reports whether nearly all traffic has begun to wait since the broker came under suspicion.
 func nearlyAllWaits(r *loadstate.DelayReadings, topics []loadstate.TopicWait) bool {
-	waits := func(t loadstate.TopicWait) bool { return Wait(t, false) >= Noticeable && concurrent(r, t) }
-	return share(topics, waits) >= nearlyAll
+	return share(topics, func(t loadstate.TopicWait) bool { return Waiting(t) && concurrent(r, t) }) >= nearlyAll
 }
 
 // ownWait reports whether a topic's deliveries wait on this broker, and its namespace does not lag elsewhere.
@@ -188,8 +187,7 @@ func (c *comparison) ownWait(broker int, t loadstate.TopicWait) bool {
 // same time.
 func (c *comparison) waitTogether(broker int, topics []loadstate.TopicWait) bool {
 	waiting := filter(topics, func(t loadstate.TopicWait) bool { return c.ownWait(broker, t) })
-	waits := func(t loadstate.TopicWait) bool { return Wait(t, false) >= Noticeable }
-	return share(topics, waits) >= most && slices.ContainsFunc(waiting, func(a loadstate.TopicWait) bool {
+	return share(topics, Waiting) >= most && slices.ContainsFunc(waiting, func(a loadstate.TopicWait) bool {
 		return slices.ContainsFunc(waiting, func(b loadstate.TopicWait) bool {
 			return event.NamespaceOf(a.Bundle) != event.NamespaceOf(b.Bundle) && max(a.Since-b.Since, b.Since-a.Since) < together
 		})

@@ -42,6 +42,9 @@ func Wait(w loadstate.TopicWait, fullLink bool) float64 {
 	return w.Write + w.Delivery
 }
 
+// Waiting reports whether a topic's clients wait noticeably for what its broker may cause even without a full link.
+func Waiting(w loadstate.TopicWait) bool { return Wait(w, false) >= Noticeable }
+
 // BackPressure reports whether a broker with a full link has stopped reading from some producers.
 func BackPressure(b *balance.Broker) bool {
 	return b.Delay.Evidence == loadstate.EvidenceQueue &&

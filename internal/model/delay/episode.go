@@ -80,10 +80,10 @@ func Next(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool) 
 func transition(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool) {
 	switch {
 	case f.Off:
-		return judgeAnew(e, f), false
+		return judgeAgain(e, f), false
 	case e.Cause == loadstate.CauseStorage && f.StorageWaits && f.Delay.Evidence == loadstate.EvidenceQueue &&
 		saturated(f):
-		return judgeAnew(loadstate.Episode{}, f), false // the fault goes on, so this is not its backlog
+		return judgeAgain(loadstate.Episode{}, f), false // the fault goes on, so this is not its backlog
 	case f.Shed && e.State != loadstate.EpisodeEvacuating && (e.State != loadstate.EpisodeRecovering || !isFault(e)):
 		return enter(e, loadstate.EpisodeVerifying, f.Now+shedTime+verifyTime), false
 	case f.Received && e.State != loadstate.EpisodeVerifying && e.State != loadstate.EpisodeEvacuating:
@@ -120,7 +120,7 @@ func transition(e loadstate.Episode, f Facts) (next loadstate.Episode, verified 
 			return e, false
 		}
 	}
-	return judgeAnew(e, f), false
+	return judgeAgain(e, f), false
 }
 
 // receiveTime is the deadline of a destination's episode, which has the cause of its source's.
@@ -142,7 +142,7 @@ func verify(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool
 	case settling:
 		return e, false
 	case saturated(f):
-		return judgeAnew(e, f), false
+		return judgeAgain(e, f), false
 	case f.Recovered:
 		return loadstate.Episode{}, e.Cause == loadstate.CauseLink && e.Tested && f.HasShed
 	case f.Now < e.Until:
@@ -150,7 +150,7 @@ func verify(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool
 	case f.Delay.State == balance.DelayCatchingUp && f.Delay.Cause.OfBroker():
 		return enter(e, loadstate.EpisodeVerifying, f.Now+reviewTime), false
 	}
-	return judgeAnew(loadstate.Episode{}, f), false
+	return judgeAgain(loadstate.Episode{}, f), false
 }
 
 // isFault reports whether an episode is about a stall or the storage. When such a fault ends, clients send their
@@ -167,8 +167,8 @@ func recovering(e loadstate.Episode, now int64) loadstate.Episode {
 	return enter(e, loadstate.EpisodeRecovering, now)
 }
 
-// judgeAnew chooses the state that the facts call for. It keeps the beginning of an episode that continues.
-func judgeAnew(e loadstate.Episode, f Facts) loadstate.Episode {
+// judgeAgain chooses the state that the facts call for. It keeps the beginning of an episode that continues.
+func judgeAgain(e loadstate.Episode, f Facts) loadstate.Episode {
 	d, before := f.Delay, e
 	ownDelay := d.Cause == loadstate.CauseApplication && !d.Suspected()
 	switch {

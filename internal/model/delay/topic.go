@@ -248,7 +248,7 @@ func (t *topic) measure(at int64) {
 	}
 	if w.Write+w.Delivery >= Noticeable {
 		w.Since = cmp.Or(t.wait.Since, at)
-		if was := t.wait; was.At-was.Since < newWait && at-was.At > trendTime && Wait(was, false) >= Noticeable {
+		if was := t.wait; was.At-was.Since < newWait && at-was.At > trendTime && Waiting(was) {
 			w.Since = at // nobody could follow it up, so it is still a sign
 		}
 	}

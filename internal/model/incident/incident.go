@@ -33,6 +33,7 @@ type Cause string
 // The causes that are not those of a delay.
 const (
 	Utilization Cause = "utilization"
+	EarlyRelief Cause = "early-relief" // the overload is inferred from measurements after its relief
 	NoAnswer    Cause = "no-answer"
 	Stopped     Cause = "stopped"
 	HealthCheck Cause = "health-check"

@@ -2,8 +2,12 @@ package loadmodel
 
 import (
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
+
+// Brokers report their traffic up to a minute late, so a move would not show for as long. The model therefore adds up
+// the bundles that a broker owns now, and takes from its report only what no bundle accounts for.
 
 // account is the traffic booked on one broker.
 type account struct {
@@ -12,6 +16,7 @@ type account struct {
 	other    Traffic // system topics, and reported traffic that no bundle accounts for
 	measured Traffic // of all its bundles that have a reading, before any applied move
 	arrived  Traffic // the part of measured that arrived after its report
+	gone     Traffic // what the statistics of its bundles have beyond their later samples
 	estimate Traffic // of each client bundle without a reading
 
 	topics        int64 // of the bundles in measured
@@ -31,8 +36,8 @@ var systemAllowance = Traffic{BytesIn: 1e6, BytesOut: 1e6, Messages: 1000}
 func (r *Reading) unknown() bool { return r.At == 0 && r.Topics == 0 }
 
 // book adds up the readings by owner.
-func book(snap *balance.Snapshot, latest []report, readings Readings) []account {
-	accounts := make([]account, len(snap.Brokers))
+func book(readings Readings, brokers []*broker) []account {
+	snap, accounts := readings.snap, make([]account, len(brokers))
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		owner := snap.BrokerIndex(b.Owner)
@@ -43,6 +48,8 @@ func book(snap *balance.Snapshot, latest []report, readings Readings) []account 
 		a.measured, a.topics = a.measured.Plus(r.Traffic), a.topics+r.Topics
 		if b.OwnerSince > snap.Brokers[owner].LoadHeard {
 			a.arrived = a.arrived.Plus(r.Traffic)
+		} else if r.Quality == loadstate.Sampled {
+			a.gone = a.gone.Plus(TrafficOf(&b.Stats).Minus(r.Traffic))
 		}
 		if !event.IsOrdinary(b.Name) {
 			a.other, a.unknownSystem = a.other.Plus(r.Traffic), a.unknownSystem || r.At == 0 && event.IsSystem(b.Name)
@@ -51,21 +58,21 @@ func book(snap *balance.Snapshot, latest []report, readings Readings) []account 
 		}
 		a.catchUp = a.catchUp.Plus(r.CatchUp)
 	}
-	bookRemainders(snap, latest, accounts)
+	bookRemainders(snap, brokers, accounts)
 	return accounts
 }
 
 // bookRemainders books what brokers report beyond their measured bundles; Extensible brokers publish only their
 // busiest. A report that predates a move leaves a remainder on the source and an equal surplus on the destination, so
 // only the cluster's net remainder is real.
-func bookRemainders(snap *balance.Snapshot, latest []report, accounts []account) {
+func bookRemainders(snap *balance.Snapshot, brokers []*broker, accounts []account) {
 	var gross, reported, measured Traffic
 	remainders := make([]Traffic, len(accounts))
-	for i := range accounts {
-		if latest[i].ok {
-			remainders[i] = accounts[i].remainder(snap, &snap.Brokers[i], latest[i].traffic)
+	for i, b := range brokers {
+		if b.latest.ok {
+			remainders[i] = accounts[i].remainder(snap, b)
 			gross = gross.Plus(remainders[i])
-			reported, measured = reported.Plus(latest[i].traffic), measured.Plus(accounts[i].measured)
+			reported, measured = reported.Plus(b.latest.traffic), measured.Plus(accounts[i].measured)
 		}
 	}
 	net := reported.Minus(measured)
@@ -77,7 +84,7 @@ func bookRemainders(snap *balance.Snapshot, latest []report, accounts []account)
 		switch h := snap.History.Brokers[snap.Brokers[i].ID]; {
 		case len(snap.Bundles) == 0: // broker totals are all there is
 			a.clients = rest
-		case a.unknown == 0 && distorted(&h, snap.Now, UsageInterval(snap.Settings)): // it is no demand
+		case a.unknown == 0 && distorted(h.CatchUp, snap): // it is no demand
 		case a.unknown == 0 && h.MovedAt != 0: // it can be bundles that have left
 			a.other = a.other.Plus(rest.Minus(rest.Minus(systemAllowance)))
 		case a.unknown == 0 || a.isSystemTraffic(snap, snap.Brokers[i].ID, rest):
@@ -89,8 +96,8 @@ func bookRemainders(snap *balance.Snapshot, latest []report, accounts []account)
 }
 
 // remainder is what a broker reported beyond the measured bundles that it owned at the time.
-func (a *account) remainder(snap *balance.Snapshot, b *balance.Broker, reported Traffic) Traffic {
-	rest := reported.Minus(a.measured.Minus(a.arrived))
+func (a *account) remainder(snap *balance.Snapshot, b *broker) Traffic {
+	rest := b.latest.traffic.Minus(a.measured.Minus(a.arrived)).Minus(a.gone)
 	at := snap.LoadIndex(b.ID)
 	if at < 0 || rest.Bytes() < 1 {
 		return rest

@@ -11,7 +11,7 @@ import (
 )
 
 // Whatever interrupts clients, their traffic is first below their demand and then above it. This file finds those
-// times, so that nothing that was measured in them is taken for demand.
+// times, so that nothing that was measured in them is taken for demand. An orphan is a bundle of a lost broker.
 
 // Durations in ms.
 const (
@@ -24,37 +24,36 @@ const (
 
 // followCatchUps takes in the symptoms of each broker: its clients are cut off, wait, or still read a backlog.
 func (s *step) followCatchUps() {
-	now := s.snap.Now
-	seconds := float64(min(max(now-s.past.At, 0), ReconnectTime)) / 1000
+	seconds := float64(min(max(s.now-s.past.At, 0), ReconnectTime)) / 1000
 	inOutage := s.outageAt != 0 && s.outageAt > s.past.At-ReportDelay/2
-	for i := range s.brokers {
-		b, c := &s.snap.Brokers[i], &s.brokers[i].CatchUp
+	for _, b := range s.brokers {
+		c := &b.h.CatchUp
 		if s.outageAt != 0 {
-			noteWait(c, s.outageAt, ReconnectTime)
+			b.noteWait(s.outageAt, ReconnectTime)
 		}
 		cutOff, was := s.isLost(b.ID) && !s.earlierDemand(b.ID).Idle(), s.before.BrokerIndex(b.ID)
-		repaired := was >= 0 && len(stuckTopics(b)) < len(stuckTopics(&s.before.Brokers[was]))
+		repaired := was >= 0 && len(stuckTopics(b.Broker)) < len(stuckTopics(&s.before.Brokers[was]))
 		busy := b.Delay.Suspected() || slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.CatchingUp })
 		switch {
 		case cutOff, repaired:
-			noteWait(c, now, ReconnectTime)
+			b.noteWait(s.now, ReconnectTime)
 		case b.Delay.Confirmed():
-			noteWait(c, now, 0)
-		case s.brokers[i].Delay.Episode.State == loadstate.EpisodeRecovering, busy && now-c.Until < ReportDelay:
-			c.Until = max(c.Until, now)
+			b.noteWait(s.now, 0)
+		case b.h.Delay.Episode.State == loadstate.EpisodeRecovering, busy && s.now-c.Until < ReportDelay:
+			c.Until = max(c.Until, s.now)
 		}
 		switch starved := b.Delay.Stalled || b.Delay.Cause == loadstate.CauseStorage; {
-		case c.Until < now:
+		case c.Until < s.now:
 			c.Unsent = 0
-		case inOutage, cutOff, starved && s.sampleSince(i, 0).span == 0: // otherwise takeDemand counts it
+		case inOutage, cutOff, starved && s.sampleSince(b, 0).span == 0: // otherwise takeDemand counts it
 			c.Unsent += seconds * s.earlierDemand(b.ID).BytesIn
 		}
 	}
 }
 
 // noteWait takes in that clients waited at a time in Unix ms, and can take so many more ms to make up for it.
-func noteWait(c *loadstate.CatchUp, at, millis int64) {
-	c.WaitedAt, c.Until = max(c.WaitedAt, at), max(c.Until, at+millis)
+func (b *broker) noteWait(at, millis int64) {
+	b.h.CatchUp.WaitedAt, b.h.CatchUp.Until = max(b.h.CatchUp.WaitedAt, at), max(b.h.CatchUp.Until, at+millis)
 }
 
 // stuckTopics returns the topics on a broker that have stopped, although the broker has capacity.
@@ -71,28 +70,27 @@ func stuckTopics(b *balance.Broker) (all []loadstate.StuckTopic) {
 }
 
 // mayBeStuck reports whether stuck topics can distort a bundle's statistics. It has some that are new, or its traffic
-// and its owner's have clearly fallen, and the sweep is confirming suspects or is about to search those statistics.
-func (s *step) mayBeStuck(bundle string, owner int, last, now Reading) bool {
-	b, interval := &s.snap.Brokers[owner], Interval(s.snap.Settings)
-	isNew := func(t loadstate.StuckTopic) bool { return t.Bundle == bundle && s.snap.Now-t.Since < longestHold/2 }
-	fell := b.Sweep != nil && now.Traffic.Bytes() < clearly*last.Traffic.Bytes() &&
-		s.tallies[owner].sum < clearly*s.earlierDemand(b.ID).Bytes()
-	// Frequent statistics are always newer than the sweep, and must not renew the wait for it.
-	recent := s.snap.Now-now.At < ReportDelay/2 && s.snap.Now-last.At < 3*interval
-	return slices.ContainsFunc(stuckTopics(b), isNew) ||
-		fell && (b.Sweep.Suspects > 0 || b.Sweep.Checked < now.At-interval && recent)
+// and its owner's have clearly fallen, and the search for stuck topics has yet to decide about those statistics.
+func (s *step) mayBeStuck(bundle string, owner *broker, last, now Reading) bool {
+	isNew := func(t loadstate.StuckTopic) bool { return t.Bundle == bundle && s.now-t.Since < longestHold/2 }
+	fell := owner.Sweep != nil && now.Traffic.Bytes() < clearly*last.Traffic.Bytes() &&
+		owner.tally.sum < clearly*s.earlierDemand(owner.ID).Bytes()
+	// Frequent statistics are always newer than the search, and must not renew the wait for it.
+	recent := s.now-now.At < ReportDelay/2 && s.now-last.At < 3*s.interval
+	return slices.ContainsFunc(stuckTopics(owner.Broker), isNew) ||
+		fell && (owner.Sweep.Suspects > 0 || owner.Sweep.Checked < now.At-s.interval && recent)
 }
 
 // earlierDemand returns the demand on a broker, by id, in the previous snapshot.
-func (s *step) earlierDemand(broker string) Traffic {
-	sum, known := s.demands[broker]
-	if i := s.before.BrokerIndex(broker); !known && i >= 0 {
-		for _, k := range s.before.Brokers[i].Bundles {
-			if b := &s.before.Bundles[k]; event.IsOrdinary(b.Name) {
+func (s *step) earlierDemand(id string) Traffic {
+	sum, known := s.demands[id]
+	if i := s.before.BrokerIndex(id); !known && i >= 0 {
+		for b := range bundlesOf(s.before, &s.before.Brokers[i]) {
+			if event.IsOrdinary(b.Name) {
 				sum = sum.Plus(adjustedReading(b, s.past).Traffic)
 			}
 		}
-		s.demands[broker] = sum
+		s.demands[id] = sum
 	}
 	return sum
 }
@@ -112,84 +110,72 @@ func CatchingUp(snap *balance.Snapshot, broker int) bool {
 		slices.ContainsFunc(b.Bundles, behind)
 }
 
-// isLost reports whether a broker has left or does not answer.
-func (s *step) isLost(broker string) bool {
-	i := s.snap.BrokerIndex(broker)
-	return broker != "" && (i < 0 || s.snap.Brokers[i].Stale.Code == cluster.StaleNoAnswer.ID)
+// isLost reports whether a broker, by id, has left or does not answer.
+func (s *step) isLost(id string) bool {
+	b := s.broker(id)
+	return id != "" && (b == nil || b.Stale.Code == cluster.StaleNoAnswer.ID)
 }
 
 // noteUnseenLosses takes in the brokers that left between an adopted history and the snapshots of this process. Nothing
 // shows where their bundles went.
 func (s *step) noteUnseenLosses() {
-	for id, b := range s.past.Brokers {
-		if s.snap.BrokerIndex(id) < 0 && s.before.BrokerIndex(id) < 0 && !averageTraffic(b).Idle() {
-			s.noteOrphan(-1, averageTraffic(b))
+	for id, h := range s.past.Brokers {
+		if s.broker(id) == nil && s.before.BrokerIndex(id) < 0 && !averageTraffic(&h).Idle() {
+			s.noteOrphan(nil, averageTraffic(&h))
 		}
 	}
 }
 
-// noteOrphan takes in that a bundle that may be busy has left a lost broker. If its new owner is -1, any broker can be
+// noteOrphan takes in that a bundle that may be busy has left a lost broker. If its new owner is nil, any broker can be
 // serving it.
-func (s *step) noteOrphan(to int, demand Traffic) {
-	s.h.OrphanedAt, s.h.Revision = s.snap.Now, s.past.Revision+1
-	unsent := demand.BytesIn * ReconnectTime / 1000
-	if to < 0 {
-		s.strayOrphans, unsent = true, unsent/float64(len(s.brokers))
+func (s *step) noteOrphan(to *broker, demand Traffic) {
+	s.h.OrphanedAt, s.revised = s.now, true
+	owners := []*broker{to}
+	if to == nil {
+		s.strayOrphans, owners = true, s.brokers
 	} else if s.isCalm(to) {
-		s.brokers[to].Delay.ReceivedAt = s.snap.Now
+		to.h.Delay.ReceivedAt = s.now
 	}
-	for i := range s.brokers {
-		if c := &s.brokers[i].CatchUp; to < 0 || to == i {
-			noteWait(c, s.snap.Now, ReconnectTime)
-			c.Unsent += unsent
-		}
+	for _, b := range owners {
+		b.noteWait(s.now, ReconnectTime)
+		b.h.CatchUp.Unsent += demand.BytesIn * ReconnectTime / 1000 / float64(len(owners))
 	}
 }
 
 // passOnCatchUp takes in that a client bundle has moved. If its clients have just waited, they catch up on the
-// destination, and send their part of what the source's producers have not. from can be -1.
-func (s *step) passOnCatchUp(demand Traffic, from, to int) {
-	waited, c := s.brokers[to].Delay.ReceivedAt == s.snap.Now, &s.brokers[to].CatchUp
-	if from >= 0 && s.snap.Now-s.brokers[from].CatchUp.WaitedAt < delay.ReceiveTime {
-		id, source := s.snap.Brokers[from].ID, &s.brokers[from].CatchUp
-		unsent := s.past.Brokers[id].CatchUp.Unsent * min(1, ratio(demand.BytesIn, s.earlierDemand(id).BytesIn))
-		waited, source.Unsent, c.Unsent = true, max(0, source.Unsent-unsent), c.Unsent+unsent
+// destination, and send their part of what the source's producers have not. from can be nil.
+func (s *step) passOnCatchUp(demand Traffic, from, to *broker) {
+	waited, c := to.h.Delay.ReceivedAt == s.now, &to.h.CatchUp
+	if from != nil && s.now-from.h.CatchUp.WaitedAt < delay.ReceiveTime {
+		unsent := s.past.Brokers[from.ID].CatchUp.Unsent * min(1, ratio(demand.BytesIn, s.earlierDemand(from.ID).BytesIn))
+		waited, from.h.CatchUp.Unsent, c.Unsent = true, max(0, from.h.CatchUp.Unsent-unsent), c.Unsent+unsent
 	}
 	if waited {
-		c.Until = max(c.Until, s.snap.Now+delay.ReceiveTime)
+		c.Until = max(c.Until, s.now+delay.ReceiveTime)
 	}
 }
 
 // outgrown reports whether a broker's queues grow because its clients ask for more, and not to make up for a fault.
-func outgrown(b *balance.Broker, c loadstate.CatchUp, now int64) bool {
-	return delay.Growing(b) && c.Unsent == 0 && c.Until <= now
+func (b *broker) outgrown(now int64) bool {
+	return delay.Growing(b.Broker) && b.h.CatchUp.Unsent == 0 && b.h.CatchUp.Until <= now
 }
 
-func (s *step) outgrown(broker int) bool {
-	return outgrown(&s.snap.Brokers[broker], s.brokers[broker].CatchUp, s.snap.Now)
-}
-
-// distorted reports whether a broker's report can cover a catch-up. Its usage and its traffic have separate timers.
-func distorted(h *loadstate.BrokerHistory, now, interval int64) bool {
-	return h.CatchUp.Until != 0 && now-h.CatchUp.Until < 2*interval
-}
-
-func (s *step) distorted(broker int) bool {
-	return distorted(&s.brokers[broker], s.snap.Now, UsageInterval(s.snap.Settings))
+// distorted reports whether a broker's report can cover its catch-up. Usage and traffic have separate timers, so that
+// is so for two intervals.
+func distorted(c loadstate.CatchUp, snap *balance.Snapshot) bool {
+	return c.Until != 0 && snap.Now-c.Until < 2*UsageInterval(snap.Settings)
 }
 
 // sampleCoversCatchUp reports whether a broker's sample, which began at a time in Unix ms, can cover its catch-up.
 // While clients may still be reconnecting, a sample counts if nothing suggests that they are behind.
-func (s *step) sampleCoversCatchUp(broker int, began int64) bool {
-	h := &s.brokers[broker]
-	return began < h.CatchUp.Until && (h.CatchUp.Until <= s.snap.Now || s.snap.Brokers[broker].Delay.Suspected() ||
-		s.snap.Now-h.Delay.ReceivedAt < catchUpTime || needsSample(s.snap, s.h, broker))
+func (s *step) sampleCoversCatchUp(b *broker, began int64) bool {
+	return began < b.h.CatchUp.Until && (b.h.CatchUp.Until <= s.now || b.Delay.Suspected() ||
+		s.now-b.h.Delay.ReceivedAt < catchUpTime || needsSample(s.snap, s.h, b.index))
 }
 
 // hasUnseenClients reports whether a broker can be serving clients that its statistics, and hence its samples, still
 // lack: those of orphans, or those that a failing broker has held back, by their connections or their lookups.
-func (s *step) hasUnseenClients(broker int) bool {
-	lately := func(at int64) bool { return at != 0 && s.snap.Now-at < SettlingTime(s.snap.Settings) }
-	return lately(s.h.OrphanedAt) ||
-		lately(s.brokers[broker].Delay.ReceivedAt) && slices.ContainsFunc(s.brokers, s.justFailed)
+func (s *step) hasUnseenClients(b *broker) bool {
+	lately := func(at int64) bool { return at != 0 && s.now-at < s.settling }
+	return lately(s.h.OrphanedAt) || lately(b.h.Delay.ReceivedAt) && slices.ContainsFunc(s.brokers, s.justFailed)
 }

@@ -30,67 +30,66 @@ type tally struct {
 	missing        int     // client bundles without statistics, or with blank ones
 	unknownSystem  bool    // a system bundle has no statistics
 	apart          bool    // some were not measured together with the broker's totals
-	costly         []int   // the bundles in History.Bundles
 }
 
 // judgeBrokers checks each broker's bundle statistics against its own totals.
 func (s *step) judgeBrokers() {
-	now, settling := s.snap.Now, SettlingTime(s.snap.Settings)
 	moved := s.tally()
-	for i := range s.brokers {
-		b, t := &s.brokers[i], &s.tallies[i]
-		if t.invalid > t.valid || s.snap.Brokers[i].Stale.Code == BadFigure {
-			b.InvalidAt = now
-		} else if now-b.InvalidAt >= patience*settling {
-			b.InvalidAt = 0
+	for _, b := range s.brokers {
+		h, t := &b.h, &b.tally
+		if t.invalid > t.valid || b.Stale.Code == BadFigure {
+			h.InvalidAt = s.now
+		} else if s.now-h.InvalidAt >= patience*s.settling {
+			h.InvalidAt = 0
 		}
 		switch {
-		case !s.latest[i].ok || !t.disagrees(s.latest[i].traffic, moved-t.arrived):
-			b.MismatchSince = 0
-		case b.MismatchSince != 0:
+		case !b.latest.ok || !t.disagrees(b.latest.traffic, moved-t.arrived):
+			h.MismatchSince = 0
+		case h.MismatchSince != 0:
 		case s.first && !t.apart && t.valid > 0 && !s.lagging(): // a one-shot command cannot wait
-			b.MismatchSince = now - settling
+			h.MismatchSince = s.now - s.settling
 		default:
-			b.MismatchSince = now
+			h.MismatchSince = s.now
 		}
-		mismatch, lasting := b.MismatchSince != 0, b.MismatchSince != 0 && now-b.MismatchSince >= settling
 		// The broker's own moves can hide a contradiction, and can fake one.
-		hidden := b.State == loadstate.Contradictory && b.MovedAt != 0 && !s.agrees(i)
-		switch {
-		case b.InvalidAt != 0, !s.latest[i].traffic.Idle() && t.missing == 0 && t.valid > 0 &&
-			(hidden || mismatch && b.MovedAt == 0 && (lasting || !s.lagging())):
-			b.State = loadstate.Contradictory
-		case mismatch || b.MovedAt != 0:
-			b.State = loadstate.Settling
+		hidden := h.State == loadstate.Contradictory && h.MovedAt != 0 && !b.agrees()
+		switch mismatch := h.MismatchSince != 0; {
+		case h.InvalidAt != 0, !b.latest.traffic.Idle() && t.missing == 0 && t.valid > 0 &&
+			(hidden || mismatch && h.MovedAt == 0 && (s.now-h.MismatchSince >= s.settling || !s.lagging())):
+			h.State = loadstate.Contradictory
+		case mismatch || h.MovedAt != 0:
+			h.State = loadstate.Settling
 		default:
-			b.State = loadstate.Consistent
+			h.State = loadstate.Consistent
 		}
 	}
 }
 
-// tally fills in s.tallies, and returns the bytes/s of all bundles that have recently moved or have no owner.
+// tally fills in the brokers' tallies, and returns the bytes/s of the bundles that have just moved or have no owner.
 func (s *step) tally() (moved float64) {
-	snap, settling := s.snap, SettlingTime(s.snap.Settings)
-	for i := range snap.Bundles {
-		b := &snap.Bundles[i]
+	for i := range s.snap.Bundles {
+		b := &s.snap.Bundles[i]
 		traffic, ok := measuredTraffic(b)
-		owner := snap.BrokerIndex(b.Owner)
-		if owner < 0 {
+		owner := s.broker(b.Owner)
+		if s.now-b.MeasuredAt > s.interval+ReportDelay && emptied(s.h.Surges[b.Name]) {
+			continue // its owner no longer reports it
+		}
+		if owner == nil {
 			moved += traffic.Bytes()
 			continue
 		}
-		t := &s.tallies[owner]
-		if t.sum += traffic.Bytes(); b.OwnerSince > 0 && snap.Now-b.OwnerSince < settling {
+		t := &owner.tally
+		if t.sum += traffic.Bytes(); b.OwnerSince > 0 && s.now-b.OwnerSince < s.settling {
 			t.arrived, moved = t.arrived+traffic.Bytes(), moved+traffic.Bytes()
 		}
-		offset := b.MeasuredAt - snap.Brokers[owner].LoadHeard
+		offset := b.MeasuredAt - owner.LoadHeard
 		t.apart = t.apart || b.Known && b.MeasuredAt > 0 && max(offset, -offset) > sameWindow
 		switch {
 		case !event.IsOrdinary(b.Name):
 			t.unknownSystem = t.unknownSystem || !b.Known && event.IsSystem(b.Name)
 		case !b.Known || blank(b):
 			t.missing++
-		case b.MeasuredAt > 0 && b.MeasuredAt < b.OwnerSince: // its previous owner's word
+		case b.MeasuredAt > 0 && b.MeasuredAt < b.OwnerSince: // its previous owner measured it
 		case ok:
 			t.valid++
 		default:
@@ -114,9 +113,9 @@ func (t *tally) disagrees(reported Traffic, left float64) bool {
 }
 
 // agrees reports whether a broker's totals confirm its bundle statistics, without any allowance.
-func (s *step) agrees(broker int) bool {
-	reported, sum := s.latest[broker].traffic.Bytes(), s.tallies[broker].sum
-	return max(sum, reported) < mismatchFactor*min(sum, reported)
+func (b *broker) agrees() bool {
+	reported := b.latest.traffic.Bytes()
+	return max(b.tally.sum, reported) < mismatchFactor*min(b.tally.sum, reported)
 }
 
 // Mismatch is a broker whose bundles do not add up to its own totals.

@@ -17,6 +17,8 @@
 //
 // A broker's capacity is what it reports, a limit is what it was observed to serve, and the threshold is the
 // utilization above which it is overloaded. A report comes from a broker, and a sample from its topics' counters.
+// A relief is the moves that are to end a delay or an overload. A catch-up is the time in which clients that have
+// waited send or read their backlog.
 //
 // [Reconcile] judges the reports once per snapshot, and returns a History with all that has been learned. A [Tracker]
 // carries that to the next snapshot. [Scale] holds the resulting prices and capacities, and [Model] applies them to the
@@ -31,7 +33,8 @@
 //
 // A bundle's traffic in the model is its demand: what its clients ask for. It is measured by its statistics, which
 // cover a minute, and by samples, which cover seconds. Both show only what was served. That is less than the demand
-// while clients wait or are cut off, and more while they catch up. Three invariants hold:
+// while clients wait or are cut off, and more while they catch up. Three invariants hold here. Package evidence has
+// the fourth, that good news needs evidence:
 //
 // 1. Load never outlives its cause. A bundle's demand is at most its newest statistics, unless its clients waited while
 // those were measured. Statistics of a catch-up are an upper bound, so they count only if they show less. Only a
@@ -57,9 +60,9 @@
 //  1. Moves: which brokers' reports predate their bundles, and which have been handed a backlog (moves.go).
 //  2. Symptoms: whose clients wait or catch up (catchup.go).
 //  3. Statistics: which are credible, and show demand. Others leave it as it was (readings.go).
-//  4. Samples: they show a surge sooner than statistics do (surge.go), against the latest CPU readings (cpu.go).
-//  5. Fullness: whether most brokers have been outgrown, which explains their delays (full.go).
-//  6. Delays: the demand and the backlog of waiting clients (demand.go), then the episode, and then the limit.
+//  4. Samples: they show a surge sooner than statistics do (sample.go), against the latest CPU readings (cpu.go).
+//  5. Fullness: whether the traffic has outgrown most brokers, which explains their delays (full.go).
+//  6. Delays: the demand and the backlog of waiting clients (demand.go), the episode (delay.go), and the limit.
 //  7. Prices: only now is it known which traffic the usage belongs to, so the averages learn from it for the next time.
 //
 // # The NIC price
@@ -85,14 +88,15 @@
 //
 // # The CPU price
 //
-// A broker's CPU is a fixed cost, plus a price for bytes and for entries (price.go, batches.go) that follows one-minute
-// averages. It is neither constant nor linear, so readings of the process anchor each broker's estimate (cpu.go). A
-// lasting difference from its peers is attributed to bundles or to the host (attribution.go).
+// A broker's CPU is a fixed cost, plus a price for bytes and for entries (price.go) that follows one-minute averages
+// (averages.go). It is neither constant nor linear, so readings of the process anchor each broker's estimate (cpu.go,
+// estimate.go). A lasting difference from its peers is attributed to bundles or to the host (attribution.go).
 //
 // # Capacity
 //
-// A broker's capacity is what it reports, unless its clients have had to wait at less. What it served then is its
-// observed limit (limits.go), which similar brokers are presumed to share (presumed.go).
+// A broker's capacity is what it reports or an operator states (capacity.go), unless its clients have had to wait at
+// less. What it served then is its observed limit (limits.go), which similar brokers are presumed to share
+// (presumed.go).
 //
 // # Known limits
 //

@@ -10,6 +10,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
+// Moves cannot relieve a cluster whose brokers are all at their capacity. This file recognizes that, and says how many
+// brokers are missing.
+
 // fullLife is how long, in ms, a cluster counts as full while no readings say whether it still is.
 const fullLife = 60_000
 
@@ -17,43 +20,37 @@ const fullLife = 60_000
 // has grown, and most brokers are blamed for not following it. Full links also slow down writes and hide from probes,
 // so from then on any wait counts, until the traffic falls.
 func (s *step) followFullness() {
-	was := s.past.FullAt != 0 && s.snap.Now-s.past.FullAt < fullLife
+	was := s.past.FullAt != 0 && s.now-s.past.FullAt < fullLife
 	var serving, short, relieved int
-	for i := range s.brokers {
-		b := &s.snap.Brokers[i]
-		if !s.latest[i].ok {
+	for _, b := range s.brokers {
+		if !b.latest.ok {
 			continue
 		}
-		grown, known := delay.Grown(b)
+		grown, known := delay.Grown(b.Broker)
 		switch serving++; {
-		case was && !known && delay.Growing(b): // a new leader has not seen the usual traffic
+		case was && !known && delay.Growing(b.Broker), // a new leader has not seen the usual traffic
+			grown && b.severalWait() && (was || b.outgrown(s.now) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled):
 			short++
-		case grown && severalWait(b) && (was || s.outgrown(i) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled):
-			short++
-		case known, s.accounts()[i].clients.Idle():
+		case known, s.account(b).clients.Idle():
 			relieved++
 		}
 	}
 	switch {
-	case s.delays.Off:
-		s.h.FullAt = 0
-	case 2*short > serving:
-		s.h.FullAt = s.snap.Now
-	case !was || 2*relieved >= serving:
+	case !s.delays.Off && 2*short > serving:
+		s.h.FullAt = s.now
+	case s.delays.Off, !was, 2*relieved >= serving:
 		s.h.FullAt = 0
 	}
-	if was != (s.h.FullAt != 0) {
-		s.h.Revision = s.past.Revision + 1
-	}
-	for i := range s.brokers { // no relief can verify the limits of a full cluster, so the end of its surge does
-		if was && s.h.FullAt == 0 && s.brokers[i].Delay.Episode.Tested {
-			s.keepLimit(i)
+	s.revised = s.revised || was != (s.h.FullAt != 0)
+	for _, b := range s.brokers { // no relief can verify the limits of a full cluster, so the end of its surge does
+		if was && s.h.FullAt == 0 && b.h.Delay.Episode.Tested {
+			s.keepLimit(b)
 		}
 	}
 }
 
 // severalWait reports whether a broker may be keeping more than one topic waiting. More brokers cannot help just one.
-func severalWait(b *balance.Broker) bool {
+func (b *broker) severalWait() bool {
 	waiting := 0
 	for _, w := range b.Waits {
 		if delay.Wait(w, b.Delay.Confirmed()) >= delay.Noticeable {
@@ -105,18 +102,13 @@ func (m *Model) Shortage(pool int) Shortage {
 // has verified yet, or the usage of a broker includes a catch-up. Neither is in doubt once several topics have waited
 // longer than reports take to cover that, or if the cluster is Full.
 func (s *Scale) InDoubt() bool {
-	for i := 0; i < len(s.snap.Brokers) && !Full(s.snap); i++ {
-		b := &s.snap.Brokers[i]
-		h, now := s.snap.History.Brokers[b.ID], s.snap.Now
-		l := h.Delay.Limit
+	return !Full(s.snap) && slices.ContainsFunc(s.brokers, func(b *broker) bool {
+		l, until, now := b.h.Delay.Limit, b.h.CatchUp.Until, s.snap.Now
 		onTrial := l.Kind == loadstate.LimitCurrent && (l.Reported == 0 || l.Value < clearly*l.Reported)
-		catchUp := h.CatchUp.Until != 0 && now-h.CatchUp.Until < averagedOver && !outgrown(b, h.CatchUp, now)
-		lasting := delay.Growing(b) && now-b.Delay.Since > SettlingTime(s.snap.Settings) && severalWait(b)
-		if (onTrial || catchUp) && !lasting {
-			return true
-		}
-	}
-	return false
+		catchUp := until != 0 && now-until < averagedOver && !b.outgrown(now)
+		lasting := delay.Growing(b.Broker) && now-b.Delay.Since > SettlingTime(s.snap.Settings) && b.severalWait()
+		return (onTrial || catchUp) && !lasting
+	})
 }
 
 // runaways adds up the bundles of some brokers that have one topic, and that overload the largest. So can one that is
@@ -142,12 +134,7 @@ func (m *Model) runaways(brokers []int) (sum Traffic) {
 // like the largest it takes to stay below the overload threshold. None is missing if more of them would not help.
 func (m *Model) balanced(brokers []int, total Traffic) (utilization float64, missing int) {
 	base := func(b int) Vector {
-		v := m.Cost(m.accounts[b].other)
-		for r := range v {
-			v[r] += m.Fixed[b][r]
-		}
-		v[CPU] -= m.passing[b]
-		return v
+		return m.Cost(m.accounts[b].other).plus(m.Fixed[b]).plus(Vector{CPU: -m.passing[b]})
 	}
 	fits, largest, mean := 0.0, 0.0, 0.0
 	for _, b := range brokers {

@@ -115,3 +115,12 @@ func TestAFullClusterKeepsWhatItsLinksHaveShown(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumersThatCatchUpAskForWhatIsSent(t *testing.T) {
+	r := newNICRig(50)
+	r.Bundles[0].Stats.MsgThroughputOut = 1e6
+	near(t, "MB/s while they lag", loadmodel.Of(r.run(60)).Bundle(0).BytesOut/1e6, 1)
+	r.tracker.NoteOutage(r.Now)
+	r.Bundles[0].Stats.MsgThroughputOut = 30e6
+	near(t, "MB/s in their catch-up", loadmodel.Of(r.run(20)).Bundle(0).BytesOut/1e6, 12.5)
+}

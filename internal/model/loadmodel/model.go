@@ -23,10 +23,9 @@ type Model struct {
 
 // Of builds the model of an indexed snapshot in one pass over its bundles.
 func Of(snap *balance.Snapshot) *Model {
-	snap = Reconciled(snap)
-	m := &Model{readings: ReadingsOf(snap), Scale: NewScale(snap), moved: map[int]int{}}
-	m.accounts = book(snap, m.latest, m.readings)
-	return m
+	scale := NewScale(snap)
+	readings := ReadingsOf(scale.snap)
+	return &Model{Scale: scale, readings: readings, accounts: book(readings, scale.brokers), moved: map[int]int{}}
 }
 
 // Traffic returns a broker's client traffic. System topics, Ballast's among them, are left out.
@@ -42,7 +41,7 @@ func (m *Model) Bundle(bundle int) Traffic {
 	if owner := m.snap.BrokerIndex(b.Owner); r.unknown() && owner >= 0 && event.IsOrdinary(b.Name) {
 		r.Traffic = r.Traffic.Plus(m.accounts[owner].estimate)
 	}
-	if m.extra == nil {
+	if !m.upper {
 		return r.Traffic.Plus(r.CatchUp)
 	}
 	r.Traffic.CPU += m.extra[bundle]
@@ -71,7 +70,7 @@ func (m *Model) UtilizationWith(broker int, more Traffic) float64 {
 func (m *Model) Pressure(broker int, clients Traffic) float64 {
 	const penalty = 100
 	x := m.LoadAt(broker, clients)
-	if m.cpuExplained || m.extra != nil {
+	if m.cpuExplained || m.upper {
 		x += penalty * max(0, m.UtilizationAt(broker, clients.Plus(m.accounts[broker].other))-m.Threshold)
 	}
 	return x
@@ -103,7 +102,7 @@ func (m *Model) Move(bundle, to int) {
 	if to >= 0 {
 		*booked(to) = booked(to).Plus(t)
 	}
-	if from >= 0 && to >= 0 && m.extra == nil {
+	if from >= 0 && to >= 0 && !m.upper {
 		catchUp := m.readings.Of(bundle).CatchUp
 		m.accounts[from].catchUp = m.accounts[from].catchUp.Minus(catchUp)
 		m.accounts[to].catchUp = m.accounts[to].catchUp.Plus(catchUp)
@@ -138,4 +137,47 @@ func (m *Model) Exclude(ids ...string) *Model {
 func (m *Model) Clone() *Model {
 	return &Model{Scale: m.Scale, accounts: slices.Clone(m.accounts), moved: maps.Clone(m.moved), pools: m.pools,
 		readings: m.readings, extra: m.extra}
+}
+
+// Observation is a broker's utilization as displays show it.
+type Observation struct {
+	Utilization float64 // fraction
+	Resource    event.Resource
+	Source      Source
+	At          int64 // Unix ms of the reading or report
+}
+
+// Source says where an Observation comes from.
+type Source string
+
+// The sources of an observation.
+const (
+	FromProcess Source = "process"    // readings of the broker's process, plus its host's other work
+	FromReport  Source = "report"     // its load reports, and any traffic samples
+	Predicted   Source = "prediction" // those, and the moves that they do not cover yet
+)
+
+// Observed returns a broker's utilization with its CPU as the latest readings show it, whatever has moved since.
+func (m *Model) Observed(broker int) Observation {
+	c, t, fixed := &m.brokers[broker].h.CPU, m.AllTraffic(broker), m.Fixed[broker]
+	if fixed[CPU] += m.bend(broker, t); c.At != 0 {
+		fixed[CPU] = c.Used - m.Cost(t)[CPU]
+	}
+	x, r := m.peak(broker, fixed, t)
+	o := Observation{x, [Resources]event.Resource{event.CPU, event.BandwidthIn, event.BandwidthOut}[r], FromReport,
+		m.brokers[broker].LoadHeard}
+	switch memory, kind := m.Memory(broker); {
+	case memory > x:
+		o.Utilization, o.Resource = memory, kind
+	case r == CPU && c.At != 0:
+		o.Source, o.At = FromProcess, c.At
+	case m.Unsettled(broker):
+		o.Source = Predicted
+	}
+	return o
+}
+
+// Unsettled reports whether bundles have left or joined a broker that its load data may not cover yet.
+func (m *Model) Unsettled(broker int) bool {
+	return m.brokers[broker].h.MovedAt != 0 || m.accounts[broker].changed
 }

@@ -21,83 +21,68 @@ const (
 
 // followMoves finds the brokers whose reports do not cover their moves yet. Usage and traffic are then measured for
 // different sets of bundles, which says nothing about what either costs.
-func (s *step) followMoves(p *prices) {
-	snap, moved := s.snap, make([]Traffic, len(s.brokers))
-	interval := UsageInterval(snap.Settings)
-	move := func(was *balance.Bundle, owner string) {
-		t := adjustedReading(was, s.past).Traffic
-		t.CPU = s.past.Bundles[was.Name].CPU
-		if cost, ok := s.h.Bundles[was.Name]; ok {
-			cost.Moved = true
-			s.setBundle(was.Name, cost)
+func (s *step) followMoves() {
+	s.forgetReliefs()
+	s.noteUnseenLosses()
+	s.findMoves()
+	s.sumAttributed()
+	for _, b := range s.brokers {
+		h := &b.h
+		// An adopted history can predate moves, which then show only as bundles that are no longer there.
+		missed := h.MovedAt == 0 && h.CPU.At == 0 && math.Abs(b.attributed-h.Attributed) > notable*h.Limit[CPU]
+		if missed || b.moved.CPU != 0 || b.moved.Bytes() > notable*averageTraffic(h).Bytes() && !b.moved.Idle() {
+			h.MovedAt, h.SettlingSince = s.now, cmp.Or(h.SettlingSince, s.now)
 		}
-		if s.isLost(was.Owner) && event.IsOrdinary(was.Name) && !(was.Known && t.Plus(s.earlierDemand(was.Owner)).Idle()) {
-			s.noteOrphan(snap.BrokerIndex(owner), t)
-		}
-		s.noteRelief(was.Name, t, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
-		if from := snap.BrokerIndex(was.Owner); from >= 0 {
-			moved[from] = moved[from].Plus(t)
-			certain := t
-			certain.CPU *= boolean(s.past.Bundles[was.Name].Followed) // a presumption must not hide a reported overload
-			for r, x := range p.Cost(certain) {
-				s.brokers[from].Shed[r] += x
-			}
-		}
-		if to := snap.BrokerIndex(owner); to >= 0 {
-			moved[to] = moved[to].Plus(t)
+		covered := b.latest.ok && cmp.Or(b.LoadHeard, s.now)-h.MovedAt >= 2*s.usageInterval && !lags(s.snap, b.Broker)
+		overdue := s.now-h.SettlingSince >= patience*(2*s.usageInterval+ReportDelay)
+		if b.restart = h.MovedAt != 0 && (covered || overdue); b.restart || h.MovedAt == 0 {
+			h.SettlingSince, h.MovedAt, h.Shed = 0, 0, Vector{}
 		}
 	}
-	s.noteUnseenLosses()
+}
+
+// findMoves compares the owners of the bundles with those in the previous snapshot.
+func (s *step) findMoves() {
 	kept := 0
-	for i := range snap.Bundles {
-		switch b, was := &snap.Bundles[i], s.earlier(i); {
+	for i := range s.snap.Bundles {
+		switch b, was := &s.snap.Bundles[i], s.earlier(i); {
 		case was != nil:
 			if kept++; was.Owner != b.Owner {
-				move(was, b.Owner)
+				s.noteMove(was, b.Owner)
 			}
-		case len(s.before.Bundles) > 0 && b.OwnerSince > 0 && snap.Now-b.OwnerSince < interval: // from an unknown broker
-			move(&balance.Bundle{Stats: b.Stats, Known: b.Known}, b.Owner)
+		case len(s.before.Bundles) > 0 && b.OwnerSince > 0 && s.now-b.OwnerSince < s.usageInterval: // from an unknown broker
+			s.noteMove(&balance.Bundle{Stats: b.Stats, Known: b.Known}, b.Owner)
 		}
 	}
 	for i := 0; kept < len(s.before.Bundles) && i < len(s.before.Bundles); i++ {
-		if was := &s.before.Bundles[i]; snap.BundleIndex(was.Name) < 0 { // split or deleted: any of it can have left
-			move(was, "")
-		}
-	}
-	for name := range s.h.Bundles {
-		if owner := ownerOf(snap, name); owner >= 0 {
-			s.tallies[owner].costly = append(s.tallies[owner].costly, snap.BundleIndex(name))
-		}
-	}
-	for i := range s.brokers {
-		b, heard := &s.brokers[i], cmp.Or(snap.Brokers[i].LoadHeard, snap.Now)
-		slices.Sort(s.tallies[i].costly)
-		// An adopted history can predate moves, which then show only as bundles that are no longer there.
-		missed := b.MovedAt == 0 && b.CPU.At == 0 && math.Abs(s.attributed(i)-b.Attributed) > notable*b.Limit[CPU]
-		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*averageTraffic(*b).Bytes() && !moved[i].Idle() {
-			b.MovedAt, b.SettlingSince = snap.Now, cmp.Or(b.SettlingSince, snap.Now)
-		}
-		covered := s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])
-		overdue := snap.Now-b.SettlingSince >= patience*(2*interval+ReportDelay)
-		if s.restart[i] = b.MovedAt != 0 && (covered || overdue); s.restart[i] || b.MovedAt == 0 {
-			b.SettlingSince, b.MovedAt, b.Shed = 0, 0, [3]float64{}
+		if was := &s.before.Bundles[i]; s.snap.BundleIndex(was.Name) < 0 { // split or deleted: any of it can have left
+			s.noteMove(was, "")
 		}
 	}
 }
 
-func boolean(b bool) float64 {
-	if b {
-		return 1
+// noteMove takes in that a bundle of the previous snapshot has another owner, by id, or none.
+func (s *step) noteMove(was *balance.Bundle, owner string) {
+	t, from, to := adjustedReading(was, s.past).Traffic, s.broker(was.Owner), s.broker(owner)
+	if cost, ok := s.h.Bundles[was.Name]; ok {
+		cost.Moved = true
+		s.setBundle(was.Name, cost)
 	}
-	return 0
-}
-
-// ownerOf returns the broker that owns the named bundle, or -1.
-func ownerOf(snap *balance.Snapshot, bundle string) int {
-	if i := snap.BundleIndex(bundle); i >= 0 {
-		return snap.BrokerIndex(snap.Bundles[i].Owner)
+	// A system bundle leaves a failing broker first, but has too little traffic for its effect to be worth waiting for.
+	if event.IsOrdinary(was.Name) {
+		if s.isLost(was.Owner) && !(was.Known && t.Plus(s.earlierDemand(was.Owner)).Idle()) {
+			s.noteOrphan(to, t)
+		}
+		s.noteRelief(was.Name, t, from, to)
 	}
-	return -1
+	if to != nil {
+		to.moved = to.moved.Plus(t)
+	}
+	if from != nil {
+		from.moved = from.moved.Plus(t)
+		t.CPU *= boolean(s.past.Bundles[was.Name].Followed) // a presumption must not hide a reported overload
+		from.h.Shed = s.Cost(t).plus(from.h.Shed)
+	}
 }
 
 // followSplits divides the CPU of a bundle that was split among its parts, by hash range, and forgets deleted bundles.

@@ -7,14 +7,96 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
-// This file keeps each broker's NIC sums. The package comment explains why, and nicprice.go fits the price from them.
+// One report cannot show what traffic costs on a NIC, so this file keeps sums of each broker's reports and fits the
+// price from them. The package comment has the reasons.
 
 const (
+	kbitPerByte = 8.0 / 1000
+	maxReplicas = 5 // copies of each inbound byte that a broker writes to bookies
+	// Pulsar counts a bonded interface and its members, so each byte can count several times.
+	maxInterfaces = 4
+
 	// nicWindow is the most time that the sums stand for. Older reports fade as new ones are added.
 	nicWindow = 15 * time.Minute
 	// nicTolerance is the fraction of NIC usage by which a report can differ from the sums and still agree with them.
 	nicTolerance = 0.1
 )
+
+// nicPrice is the kbit that a byte of traffic puts on a NIC.
+type nicPrice struct {
+	inPerByte, outPerByte float64
+	outPerByteIn          float64 // writes to bookies
+}
+
+// quorumPrice is the price if each byte crosses the NIC once, and each inbound byte leaves again for so many bookies.
+func quorumPrice(copies float64) nicPrice {
+	return nicPrice{inPerByte: kbitPerByte, outPerByte: kbitPerByte, outPerByteIn: copies * kbitPerByte}
+}
+
+func (p nicPrice) cost(t Traffic) Vector {
+	return Vector{BandwidthIn: p.inPerByte * t.BytesIn, BandwidthOut: p.outPerByte*t.BytesOut + p.outPerByteIn*t.BytesIn}
+}
+
+// fitNICPrice takes the price from the sums of the median busy broker. Without one, it is that of the write quorum.
+func fitNICPrice(reports []report, quorum float64) nicPrice {
+	var total, brokers float64
+	for i := range reports {
+		if reports[i].ok {
+			total += reports[i].nic.traffic().Bytes()
+			brokers++
+		}
+	}
+	busy, counted := max(IdleBytes, representative*ratio(total, brokers)), timesCounted(reports)
+	var in, out, replicas []float64
+	for i := range reports {
+		s := &reports[i]
+		if !s.ok || s.nic.traffic().Bytes() < busy {
+			continue
+		}
+		usage, kbit := s.nic.usage(), s.nic.traffic().Times(kbitPerByte)
+		if s.measured[BandwidthIn] && kbit.BytesIn > 0 {
+			in = append(in, usage[BandwidthIn]/kbit.BytesIn)
+		}
+		if s.measured[BandwidthOut] && kbit.BytesOut > 0 {
+			out = append(out, usage[BandwidthOut]/kbit.BytesOut)
+		}
+		if s.measured[BandwidthOut] && kbit.BytesIn > 0 {
+			replicas = append(replicas, (usage[BandwidthOut]-counted*kbit.BytesOut)/kbit.BytesIn)
+		}
+	}
+	return nicPrice{
+		inPerByte:    kbitPerByte * clamp(median(in, 1), minPrice, counted),
+		outPerByte:   kbitPerByte * clamp(median(out, 1), minPrice, counted),
+		outPerByteIn: kbitPerByte * clamp(median(replicas, quorum), 0, counted*maxReplicas),
+	}
+}
+
+// timesCounted returns how often brokers count each byte of their traffic. That is once, unless all busy ones agree on
+// a plausible multiple.
+func timesCounted(reports []report) float64 {
+	const busy = 0.05 // of one interface
+	var times []float64
+	for i := range reports {
+		s := &reports[i]
+		kbit := s.nic.traffic().BytesIn * kbitPerByte
+		if s.ok && s.measured[BandwidthIn] && kbit > busy*s.capacity[BandwidthIn]/maxInterfaces {
+			times = append(times, s.nic.usage()[BandwidthIn]/kbit)
+		}
+	}
+	usual := median(times, 1) // sorts them
+	if len(times) < 2 || usual >= (1+steady)*min(times[0], maxInterfaces) {
+		return 1
+	}
+	return clamp(math.Round(usual), 1, maxInterfaces)
+}
+
+// NICPrices are the bytes that a NIC carries per byte of traffic, as the recordings of earlier releases hold them.
+type NICPrices struct {
+	In      float64 `json:"in"`                // received per byte that producers send
+	Out     float64 `json:"out"`               // sent per byte that consumers receive
+	Bookies float64 `json:"bookies"`           // sent per byte that producers send
+	Traffic float64 `json:"traffic,omitempty"` // bytes/s of the mean broker when they were measured
+}
 
 // nicSums adds arithmetic to the stored form.
 type nicSums loadstate.NICSums
@@ -84,45 +166,42 @@ func rescaleNIC(b *loadstate.BrokerHistory, capacity Vector) {
 }
 
 // sumNICs adds each broker's latest report to its sums, or to its outliers.
-func (s *step) sumNICs(p *prices) {
-	interval := UsageInterval(s.snap.Settings)
-	elapsed := min(max(s.snap.Now-s.past.At, 1), interval) // a report says nothing about the time before its interval
-	for i, x := range s.latest {
-		if !x.ok {
+func (s *step) sumNICs() {
+	elapsed := min(max(s.now-s.past.At, 1), s.usageInterval) // a report says nothing about the time before its interval
+	for _, b := range s.brokers {
+		if !b.latest.ok {
 			continue
 		}
-		b := &s.brokers[i]
-		sums := storedSums(x, b)
+		h, x, sums := &b.h, &b.latest, b.storedSums()
 		report := nicSumsOf(x.usage, x.traffic, elapsed)
-		outliers := nicSums(b.NICOutliers).plus(report)
-		b.NICOutliers = loadstate.NICSums{}
+		outliers := nicSums(h.NICOutliers).plus(report)
+		h.NICOutliers = loadstate.NICSums{}
 		switch {
-		case s.first && s.distorted(i): // nothing has been measured yet, so the write quorum stands in
-			sums = nicSumsOf(Vector{}, s.accounts()[i].measured, interval)
-		case s.snap.Now-b.CatchUp.WaitedAt < 2*interval && b.CatchUp.WaitedAt != s.outageAt:
+		case s.first && distorted(h.CatchUp, s.snap): // nothing has been measured yet, so the write quorum stands in
+			sums = nicSumsOf(Vector{}, s.account(b).measured, s.usageInterval)
+		case s.now-h.CatchUp.WaitedAt < 2*s.usageInterval && h.CatchUp.WaitedAt != s.outageAt:
 			// A delay never changes the price. After an outage, new traffic can still outweigh the sums.
-		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.accounts()[i].measured.Bytes():
+		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.account(b).measured.Bytes():
 			sums = x.nic
-		case s.distorted(i):
+		case distorted(h.CatchUp, s.snap):
 		case s.first, s.halfLife <= 0, !x.guessedNIC && !sums.credible():
 			sums = x.nic
-		case sums.agrees(p, report):
+		case sums.agrees(&s.prices, report):
 			sums = sums.plus(report)
-		case sums.agrees(p, outliers): // their errors have canceled out
+		case sums.agrees(&s.prices, outliers): // their errors have canceled out
 			sums = sums.plus(outliers)
-		case s.outlastsOffset(outliers.Millis) && b.MovedAt == 0:
-			sums = outliers
-			s.noteNICChange(i)
+		case s.outlastsOffset(outliers.Millis) && h.MovedAt == 0:
+			sums, s.revised = outliers, s.revised || s.nicIsInUse(b)
 		default:
-			b.NICOutliers = loadstate.NICSums(outliers)
+			h.NICOutliers = loadstate.NICSums(outliers)
 		}
-		b.NIC = loadstate.NICSums(sums)
+		h.NIC = loadstate.NICSums(sums)
 	}
 }
 
-// outlastsOffset reports whether sums over some ms are longer than any offset between a broker's timers. In shorter
-// ones, the usage can predate the traffic.
-func (s *step) outlastsOffset(millis int64) bool { return millis >= 2*UsageInterval(s.snap.Settings) }
+// outlastsOffset reports whether sums over some ms are longer than any offset between a broker's timers for usage and
+// for traffic. In shorter ones, the usage can predate the traffic.
+func (s *step) outlastsOffset(millis int64) bool { return millis >= 2*s.usageInterval }
 
 // outweighedBy reports whether one credible report has about as many bytes as the sums, and clearly less overhead on
 // each, as after the start of Ballast or of the traffic.
@@ -132,20 +211,17 @@ func (n nicSums) outweighedBy(report nicSums) bool {
 		ratio(report.usage()[BandwidthOut], now) < (1-nicTolerance)*ratio(n.usage()[BandwidthOut], before)
 }
 
-// storedSums returns a broker's sums. They start from the averages, which are all that an earlier release has stored.
-func storedSums(latest report, h *loadstate.BrokerHistory) nicSums {
-	if h.NIC.Millis > 0 {
-		return nicSums(h.NIC)
+// storedSums returns a broker's sums. Until it has any, its averages stand in.
+func (b *broker) storedSums() nicSums {
+	if b.h.NIC.Millis > 0 {
+		return nicSums(b.h.NIC)
 	}
-	return nicSumsOf(h.Usage, averageTraffic(*h), latest.nic.Millis)
+	return nicSumsOf(b.h.Usage, averageTraffic(&b.h), b.latest.nic.Millis)
 }
 
-// noteNICChange has the restarted sums of a broker stored for other processes, unless its NIC is nearly idle.
-func (s *step) noteNICChange(broker int) {
-	before, now := s.averaged(broker).nic.usage(), s.latest[broker].usage
-	for r := BandwidthIn; r <= BandwidthOut; r++ {
-		if max(before[r], now[r]) > notable*s.capacity(broker)[r] {
-			s.h.Revision = s.past.Revision + 1
-		}
-	}
+// nicIsInUse reports whether a broker's NIC is or was busy enough for a change of its sums to be worth storing.
+func (s *step) nicIsInUse(b *broker) bool {
+	before := b.averaged(s.h.WriteQuorum).nic.usage()
+	busy := func(r int) bool { return max(before[r], b.latest.usage[r]) > notable*b.capacity()[r] }
+	return busy(BandwidthIn) || busy(BandwidthOut)
 }

@@ -26,12 +26,12 @@ const (
 
 // presumptions returns the limits that say what a kind of machine can carry. One that is being tested at the broker's
 // usual traffic does not: its peers carry as much, and would have no room for the relief.
-func (s *step) presumptions(p *prices) []loadstate.ObservedLimit {
+func (s *step) presumptions() []loadstate.ObservedLimit {
 	limits := map[string]loadstate.ObservedLimit{}
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		if h.Limit.Kind == loadstate.LimitCurrent && (h.Episode.Tested || s.h.FullAt != 0) && s.exceedsUsual(p, i) {
-			limits[s.snap.Brokers[i].ID] = h.Limit
+	for _, b := range s.brokers {
+		h := &b.h.Delay
+		if h.Limit.Kind == loadstate.LimitCurrent && (h.Episode.Tested || s.h.FullAt != 0) && s.exceedsUsual(b) {
+			limits[b.ID] = h.Limit
 		}
 	}
 	return ranked(limits, ranked(s.h.Limits)...)
@@ -51,31 +51,31 @@ func ranked(limits map[string]loadstate.ObservedLimit, others ...loadstate.Obser
 	return all
 }
 
-// exceedsUsual reports whether a broker's limit is clearly more than its bundles used before any sample.
-func (s *step) exceedsUsual(p *prices, broker int) bool {
-	l := s.brokers[broker].Delay.Limit
-	var usual Traffic
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		usual = usual.Plus(readingOf(&s.snap.Bundles[i], s.h).Traffic)
+// exceedsUsual reports whether a broker's limit is clearly more than its bundles used before any sample. Those that a
+// relief has taken from it count too.
+func (s *step) exceedsUsual(b *broker) bool {
+	l, usual := b.h.Delay.Limit, Traffic{}
+	for bundle := range bundlesOf(s.snap, b.Broker) {
+		usual = usual.Plus(readingOf(bundle, s.h).Traffic)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.h.RelievedFrom)) {
-		if i := s.snap.BundleIndex(name); i >= 0 && s.h.RelievedFrom[name] == s.snap.Brokers[broker].ID {
+		if i := s.snap.BundleIndex(name); i >= 0 && s.h.RelievedFrom[name] == b.ID {
 			usual = usual.Plus(readingOf(&s.snap.Bundles[i], s.h).Traffic)
 		}
 	}
-	return grew(l, s.brokers[broker].Delay.Episode) || clearly*l.Value > p.Cost(usual)[l.Resource]
+	return grew(l, b.h.Delay.Episode) || clearly*l.Value > s.Cost(usual)[l.Resource]
 }
 
 // presumption returns the first of some limits that applies to a broker, or the zero value. Hosts get network bandwidth
 // in proportion to their CPU, so the limit of a link is scaled by that.
-func (s *step) presumption(broker int, all []loadstate.ObservedLimit) loadstate.ObservedLimit {
+func (s *step) presumption(b *broker, all []loadstate.ObservedLimit) loadstate.ObservedLimit {
 	for _, l := range all {
-		if !s.snap.Brokers[broker].Estimated && s.latest[broker].capacity[l.Resource] != l.Reported {
+		if !b.Estimated && b.latest.capacity[l.Resource] != l.Reported {
 			continue
 		}
-		from, own := s.past.Brokers[l.From], s.brokers[broker]
-		if l.Resource != CPU && !from.Estimated && !own.Estimated && from.Limit[CPU] > 0 && own.Limit[CPU] > 0 {
-			l.Value = math.Round(l.Value * own.Limit[CPU] / from.Limit[CPU])
+		from := s.past.Brokers[l.From]
+		if l.Resource != CPU && !from.Estimated && !b.h.Estimated && from.Limit[CPU] > 0 && b.h.Limit[CPU] > 0 {
+			l.Value = math.Round(l.Value * b.h.Limit[CPU] / from.Limit[CPU])
 		}
 		return l
 	}
@@ -83,63 +83,52 @@ func (s *step) presumption(broker int, all []loadstate.ObservedLimit) loadstate.
 }
 
 // presumeLimits gives each broker without a limit of its own a presumed one, if there is any.
-func (s *step) presumeLimits(p *prices) {
-	all, blocked := s.presumptions(p), s.reliefIsBlocked()
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		l := s.presumption(i, all)
+func (s *step) presumeLimits() {
+	all, blocked := s.presumptions(), slices.ContainsFunc(s.brokers, s.reliefIsBlocked)
+	for _, b := range s.brokers {
+		h, l := &b.h.Delay, s.presumption(b, all)
 		applies := l.Value > 0 && h.Proven[l.Resource] < refuted*l.Value
-		if h.AtPresumed = false; applies && h.Limit.Kind == "" && s.latest[i].ok {
-			s.presume(p, i, l)
+		if h.AtPresumed = false; applies && h.Limit.Kind == "" && b.latest.ok {
+			s.presume(b, l)
 		}
 		if h.AtPresumed && blocked { // it takes a step beyond the guess, which it then proves or refutes
-			h.Limit.Value, h.AtPresumed = math.Ceil(refuted*s.leastLimit(l, s.modelled(p, i))), false
+			h.Limit.Value, h.AtPresumed = math.Ceil(refuted*s.leastLimit(l, s.modelled(b))), false
 		}
-		if h.Limit.Kind != s.past.Brokers[s.snap.Brokers[i].ID].Delay.Limit.Kind {
-			s.h.Revision = s.past.Revision + 1
-		}
+		s.revised = s.revised || h.Limit.Kind != s.past.Brokers[b.ID].Delay.Limit.Kind
 	}
 }
 
 // reliefIsBlocked reports whether a broker should shed load, and no bundle has left it for a while. One that is alone
 // with a busy bundle has nothing to gain from a peer like itself.
-func (s *step) reliefIsBlocked() bool {
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		due := h.Relief == loadstate.ReliefDue || h.Relief == loadstate.ReliefFailing
-		if due && s.h.FullAt == 0 && s.snap.Now-max(h.Episode.Began, h.ShedAt) > reliefPatience {
-			if _, _, waiting := s.backlogOf(i); waiting != 1 {
-				return true
-			}
-		}
+func (s *step) reliefIsBlocked(b *broker) bool {
+	if !b.mustShed() || s.h.FullAt != 0 || s.now-max(b.h.Delay.Episode.Began, b.h.Delay.ShedAt) <= reliefPatience {
+		return false
 	}
-	return false
+	_, _, waiting := s.backlogOf(b)
+	return waiting != 1
 }
 
 // presume gives a broker a limit as a presumed one, raised so that it overloads the broker neither now nor at the most
 // that it has reported. While the broker exceeds the guess, the limit does not fall again: a capacity that followed the
 // load would keep bundles moving.
-func (s *step) presume(p *prices, broker int, l loadstate.ObservedLimit) {
-	h := &s.brokers[broker].Delay
-	l.Kind, l.Verified, l.Value = loadstate.LimitPresumed, false, max(l.Value, s.leastLimit(l, h.Proven))
-	if needed := s.leastLimit(l, s.modelled(p, broker)); needed >= presumedFull*l.Value {
-		h.AtPresumed, l.Value = true, max(l.Value, needed)
-		if before := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; before.Kind == loadstate.LimitPresumed &&
-			s.past.Brokers[s.snap.Brokers[broker].ID].Delay.AtPresumed {
-			l.Value = max(l.Value, before.Value)
+func (s *step) presume(b *broker, l loadstate.ObservedLimit) {
+	l.Kind, l.Verified, l.Value = loadstate.LimitPresumed, false, max(l.Value, s.leastLimit(l, b.h.Delay.Proven))
+	if needed := s.leastLimit(l, s.modelled(b)); needed >= presumedFull*l.Value {
+		b.h.Delay.AtPresumed, l.Value = true, max(l.Value, needed)
+		if before := s.past.Brokers[b.ID].Delay; before.Limit.Kind == loadstate.LimitPresumed && before.AtPresumed {
+			l.Value = max(l.Value, before.Limit.Value)
 		}
 	}
 	if l.Reported == 0 || l.Value < l.Reported {
-		h.Limit = l
+		b.h.Delay.Limit = l
 	}
 }
 
 // leastLimit returns the lowest value of a limit at which a usage is no overload.
 func (s *step) leastLimit(l loadstate.ObservedLimit, usage Vector) (limit float64) {
-	w := weightsOf(s.snap, s.h.Weights)
-	for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
+	for r, weight := range s.weight {
 		if (r == CPU) == (l.Resource == CPU) {
-			limit = max(limit, max(1, weight)*usage[r]/(presumedFull*min(overloadThreshold(s.snap), 1)))
+			limit = max(limit, max(1, weight)*usage[r]/(presumedFull*min(s.threshold, 1)))
 		}
 	}
 	return math.Ceil(limit)
@@ -150,10 +139,11 @@ func (s *step) leastLimit(l loadstate.ObservedLimit, usage Vector) (limit float6
 // explains.
 func (s *Scale) LacksRoom(broker int) bool {
 	const smaller, busy = 1.5, 0.1
-	b, h, x := &s.snap.Brokers[broker], s.delayOf(broker), &s.latest[broker]
-	grown, _ := delay.Grown(b)
-	guessed := x.guessedNIC && x.usage[BandwidthIn] > busy*x.capacity[BandwidthIn]
-	unmeasured := !s.sampled(broker) || b.Delay.Suspected() // a link that is filling hides demand from a sample
-	return h.AtPresumed && h.Limit.Kind == loadstate.LimitPresumed || grown && s.someReliefIsDue() && unmeasured ||
-		guessed && s.Fixed[broker][BandwidthIn] > (smaller-1)*s.Cost(x.traffic)[BandwidthIn]
+	b := s.brokers[broker]
+	grown, _ := delay.Grown(b.Broker)
+	guessed := b.latest.guessedNIC && b.latest.usage[BandwidthIn] > busy*b.latest.capacity[BandwidthIn]
+	unmeasured := !b.hasSample(s.snap.Now) || b.Delay.Suspected() // a link that is filling hides demand from a sample
+	return b.h.Delay.AtPresumed && b.h.Delay.Limit.Kind == loadstate.LimitPresumed ||
+		grown && s.someReliefIsDue() && unmeasured ||
+		guessed && s.Fixed[broker][BandwidthIn] > (smaller-1)*s.Cost(b.latest.traffic)[BandwidthIn]
 }

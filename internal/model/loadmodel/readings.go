@@ -2,11 +2,16 @@ package loadmodel
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
+
+// Statistics show what was served, and can be missing, invalid, or another owner's. This file decides which of them
+// show a bundle's demand, and what stands in for the others.
 
 // Reading is the load that the model accepts for a bundle.
 type Reading struct {
@@ -32,22 +37,13 @@ func ReadingsOf(snap *balance.Snapshot) Readings {
 		return r
 	}
 	r.special = make([]bool, len(snap.Bundles))
-	mark := func(name string) {
-		if i := snap.BundleIndex(name); i >= 0 {
-			r.special[i] = true
+	all := []iter.Seq[string]{maps.Keys(h.Readings), maps.Keys(h.Bundles), maps.Keys(h.Surges), maps.Keys(h.Batches)}
+	for _, names := range all {
+		for name := range names {
+			if i := snap.BundleIndex(name); i >= 0 {
+				r.special[i] = true
+			}
 		}
-	}
-	for name := range h.Readings {
-		mark(name)
-	}
-	for name := range h.Bundles {
-		mark(name)
-	}
-	for name := range h.Surges {
-		mark(name)
-	}
-	for name := range h.Batches {
-		mark(name)
 	}
 	return r
 }
@@ -112,6 +108,7 @@ func statisticsID(b *balance.Bundle) int64 {
 	return b.MeasuredAt
 }
 
+// measuredTraffic returns the traffic in a bundle's statistics, and whether it has valid ones.
 func measuredTraffic(b *balance.Bundle) (Traffic, bool) {
 	if !b.Known {
 		return Traffic{}, false
@@ -126,29 +123,28 @@ func blank(b *balance.Bundle) bool {
 
 // acceptBundles records a reading for every client bundle whose statistics cannot be taken as they stand.
 func (s *step) acceptBundles() {
-	var unmeasured []int
+	var unmeasured []*balance.Bundle
 	for i := range s.snap.Bundles {
 		b := &s.snap.Bundles[i]
-		r, plain := s.accept(i)
+		r, plain := s.accept(b, s.earlier(i))
 		if plain || !event.IsOrdinary(b.Name) {
 			continue
 		}
-		if s.h.Readings == nil {
-			s.h.Readings = map[string]loadstate.Reading{}
-		}
-		if r.At == 0 {
-			unmeasured = append(unmeasured, i)
-		}
 		s.h.Readings[b.Name] = loadstate.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
 			Quality: r.Quality, At: r.At, Replaces: statisticsID(b)}
+		if r.At == 0 && s.needsEstimate(b) {
+			unmeasured = append(unmeasured, b)
+		}
 	}
-	s.estimate(unmeasured)
+	if len(unmeasured) > 0 {
+		s.estimate(unmeasured)
+	}
 }
 
-// accept returns the reading that replaces a bundle's statistics, or plain if none does.
-func (s *step) accept(bundle int) (r Reading, plain bool) {
-	b, was := &s.snap.Bundles[bundle], s.earlier(bundle)
-	now, owner := plainReading(b, s.snap.Now), s.snap.BrokerIndex(b.Owner)
+// accept returns the reading that replaces a bundle's statistics, or plain if none does. was is the bundle in the
+// previous snapshot, or nil.
+func (s *step) accept(b, was *balance.Bundle) (r Reading, plain bool) {
+	now, owner := plainReading(b, s.now), s.broker(b.Owner)
 	last, entry, replaced := Reading{Quality: loadstate.Estimated}, loadstate.Reading{}, false
 	if was != nil {
 		last = readingOf(was, s.past)
@@ -162,7 +158,7 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 	}
 	repeated := was != nil && b.Known && was.Known && b.MeasuredAt != 0 && b.MeasuredAt == was.MeasuredAt
 	switch {
-	case owner < 0 && last.At == 0, repeated && !replaced:
+	case owner == nil && last.At == 0, repeated && !replaced:
 		return r, true
 	case (!b.Known || blank(b)) && s.omitted(b, owner, last):
 		return instead(loadstate.CarriedOver), false
@@ -170,21 +166,21 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 		return now, false
 	case now.At == 0:
 		return instead(loadstate.Rejected), false
-	case owner >= 0 && last.At != 0 && s.setsAside(b, was, owner, last, now):
+	case owner != nil && last.At != 0 && s.setsAside(b, was, owner, last, now):
 		if s.showsGrowth(b, owner, last, now) {
 			last.Traffic, last.At = demandAt(now.Traffic, last), now.At
 		}
+		last.Traffic = withConsumers(last.Traffic, now.Traffic)
 		return instead(loadstate.CarriedOver), false
 	case now.Quality == loadstate.CarriedOver && replaced && (repeated || entry.Quality == loadstate.Rejected):
 		// The statistics are the previous owner's, and so is the verdict on them.
 		return last, false
-	case owner < 0 || now.Quality == loadstate.CarriedOver:
+	case owner == nil || now.Quality == loadstate.CarriedOver:
 		return r, true
-	case s.brokers[owner].State == loadstate.Contradictory && !s.agrees(owner) || s.brokers[owner].InvalidAt != 0:
-		since, sum := s.brokers[owner].MismatchSince, s.tallies[owner].sum
-		lasting := s.snap.Now-since >= SettlingTime(s.snap.Settings) && s.brokers[owner].MovedAt == 0
-		if since != 0 && sum >= 1 && (last.At == 0 || lasting) {
-			now.Traffic, now.Quality = now.Traffic.Times(s.latest[owner].traffic.Bytes()/sum), loadstate.Estimated
+	case owner.h.State == loadstate.Contradictory && !owner.agrees() || owner.h.InvalidAt != 0:
+		lasting := s.now-owner.h.MismatchSince >= s.settling && owner.h.MovedAt == 0
+		if owner.h.MismatchSince != 0 && owner.tally.sum >= 1 && (last.At == 0 || lasting) {
+			now.Traffic, now.Quality = now.Traffic.Times(owner.latest.traffic.Bytes()/owner.tally.sum), loadstate.Estimated
 			return now, false
 		}
 		return instead(loadstate.Rejected), false
@@ -194,15 +190,14 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 
 // setsAside reports whether a bundle's statistics say nothing about its demand. That is so if its clients waited while
 // they were measured. Those that only cover a catch-up are an upper bound, so they count if they show less.
-func (s *step) setsAside(b, was *balance.Bundle, owner int, last, now Reading) bool {
-	c, began := s.brokers[owner].CatchUp, now.At-Interval(s.snap.Settings)
-	joined := clearly*float64(now.Clients) > float64(last.Clients) && s.outgrown(owner) // such as new subscriptions
-	switch {
-	case joined, s.snap.Now-last.At >= longestHold:
+func (s *step) setsAside(b, was *balance.Bundle, owner *broker, last, now Reading) bool {
+	joined := clearly*float64(now.Clients) > float64(last.Clients) && owner.outgrown(s.now) // such as new subscriptions
+	switch began := now.At - s.interval; {
+	case joined, s.now-last.At >= longestHold, last.Traffic.Bytes() == 0: // without demand, nothing can have waited
 		return false
-	case began+ReportDelay/2 < c.WaitedAt: // a wait in their first seconds is made up for within them
+	case began+ReportDelay/2 < owner.h.CatchUp.WaitedAt: // a wait in their first seconds is made up for within them
 		return true
-	case began-ReportDelay/2 < c.Until:
+	case began-ReportDelay/2 < owner.h.CatchUp.Until:
 		reconnecting := now.At-b.OwnerSince < ReportDelay/2
 		if reconnecting || now.Traffic.Bytes() > adjustedReading(was, s.past).Traffic.Bytes() {
 			return true
@@ -214,69 +209,57 @@ func (s *step) setsAside(b, was *balance.Bundle, owner int, last, now Reading) b
 // showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better.
 // That is so if no catch-up can explain it, or if the owner is outgrown or not probed. Statistics of a bundle that has
 // just arrived cover only its first seconds.
-func (s *step) showsGrowth(b *balance.Bundle, owner int, last, now Reading) bool {
+func (s *step) showsGrowth(b *balance.Bundle, owner *broker, last, now Reading) bool {
 	if _, sampled := s.past.Surges[b.Name]; sampled || now.Traffic.BytesIn <= last.Traffic.BytesIn {
 		return false
 	}
-	return s.exceedsDue(b, owner, last, now) || (s.outgrown(owner) || s.snap.Brokers[owner].Delay == balance.Delay{}) &&
-		s.snap.Now-b.OwnerSince >= SettlingTime(s.snap.Settings)
-}
-
-// exceedsDue reports whether producers have sent far more than all that has been due since a bundle's last reading.
-// That bounds the catch-up after an outage or a lost broker. A stall can be older than the reading, and has no bound.
-func (s *step) exceedsDue(b *balance.Bundle, owner int, last, now Reading) bool {
-	interval := Interval(s.snap.Settings)
-	due := last.Traffic.BytesIn * float64(now.At-last.At+interval+ReconnectTime)
-	sent := now.Traffic.BytesIn * float64(min(interval, now.At-b.OwnerSince))
-	return sent > mismatchFactor*due && s.brokers[owner].CatchUp.WaitedAt <= max(s.outageAt, s.h.OrphanedAt)
+	// After an outage or a lost broker, producers owe at most what has been due since the last reading. A stall can be
+	// older than that, so its catch-up has no bound.
+	due := last.Traffic.BytesIn * float64(now.At-last.At+s.interval+ReconnectTime)
+	sent := now.Traffic.BytesIn * float64(min(s.interval, now.At-b.OwnerSince))
+	return sent > mismatchFactor*due && owner.h.CatchUp.WaitedAt <= max(s.outageAt, s.h.OrphanedAt) ||
+		(owner.outgrown(s.now) || owner.Delay == balance.Delay{}) && s.now-b.OwnerSince >= s.settling
 }
 
 // omitted reports whether a bundle without statistics, or with blank ones, can still have the traffic of its last
 // reading. Nothing has measured it since, or its owner's totals include it. Otherwise its topics are gone.
-func (s *step) omitted(b *balance.Bundle, owner int, last Reading) bool {
-	if owner < 0 || !s.latest[owner].ok || !b.Known && (last.At == 0 || last.Traffic.Bytes() == 0) {
+func (s *step) omitted(b *balance.Bundle, owner *broker, last Reading) bool {
+	if owner == nil || !owner.latest.ok || !b.Known && (last.At == 0 || last.Traffic.Bytes() == 0) {
 		return true
 	}
-	c := s.brokers[owner].CatchUp
-	unmeasured := s.snap.Now < max(max(b.OwnerSince, c.WaitedAt)+2*Interval(s.snap.Settings), c.Until)
-	sum, had := s.tallies[owner].sum, last.Traffic.Bytes()
-	gap := s.latest[owner].traffic.Bytes() - sum
-	return gap > sum/10+systemAllowance.Bytes() ||
-		(unmeasured || gap > had/2) && had > 0 && s.snap.Now-last.At <= 2*SettlingTime(s.snap.Settings)
+	unmeasured := s.now < max(max(b.OwnerSince, owner.h.CatchUp.WaitedAt)+2*s.interval, owner.h.CatchUp.Until)
+	gap, had := owner.latest.traffic.Bytes()-owner.tally.sum, last.Traffic.Bytes()
+	return gap > owner.tally.sum/10+systemAllowance.Bytes() ||
+		(unmeasured || gap > had/2) && had > 0 && s.now-last.At <= 2*s.settling
 }
 
-// estimate gives each of the bundles an equal part of the traffic and topics that its broker reports beyond the
-// others. An estimate moves with its bundle, and is not renewed while the totals can predate a move.
-func (s *step) estimate(bundles []int) {
-	if len(bundles) == 0 {
-		return
+// needsEstimate reports whether a bundle without statistics gets a new estimate. Its owner's totals can predate a move,
+// so an estimate moves with its bundle, and stands until they cover that.
+func (s *step) needsEstimate(b *balance.Bundle) bool {
+	_, had := s.past.Readings[b.Name]
+	owner := s.broker(b.Owner)
+	return !had || owner != nil && owner.latest.ok && owner.h.MovedAt == 0
+}
+
+// estimate gives each of the bundles an equal part of the traffic and topics that its broker reports beyond the others.
+func (s *step) estimate(bundles []*balance.Bundle) {
+	kept, counts := make([]loadstate.Reading, len(bundles)), map[string]int64{}
+	for k, b := range bundles {
+		counts[b.Owner]++
+		kept[k] = s.h.Readings[b.Name]
+		s.h.Readings[b.Name] = loadstate.Reading{Quality: loadstate.Estimated, Replaces: kept[k].Replaces}
 	}
-	snap, renew := *s.snap, bundles[:0]
-	snap.History = s.h
-	for _, i := range bundles {
-		b, owner := &snap.Bundles[i], snap.BrokerIndex(snap.Bundles[i].Owner)
-		if _, had := s.past.Readings[b.Name]; !had || owner >= 0 && s.latest[owner].ok && s.brokers[owner].MovedAt == 0 {
-			renew = append(renew, i)
-		}
-	}
-	kept, renewed := make([]loadstate.Reading, len(renew)), map[string]int64{}
-	for k, i := range renew {
-		renewed[snap.Bundles[i].Owner]++
-		kept[k] = s.h.Readings[snap.Bundles[i].Name]
-		kept[k].Topics = max(snap.Bundles[i].Stats.Topics, 0)
-		s.h.Readings[snap.Bundles[i].Name] = loadstate.Reading{Quality: loadstate.Estimated, Replaces: kept[k].Replaces}
-	}
-	accounts := book(&snap, s.latest, ReadingsOf(&snap))
-	for k, i := range renew {
-		if owner := snap.BrokerIndex(snap.Bundles[i].Owner); owner >= 0 {
-			a := &accounts[owner]
+	accounts := book(s.readings(), s.brokers)
+	for k, b := range bundles {
+		kept[k].Topics = max(b.Stats.Topics, 0)
+		if owner := s.broker(b.Owner); owner != nil {
+			a := &accounts[owner.index]
 			if a.unknown > 0 { // or samples stand in for them all
 				kept[k].Traffic = a.estimate.rates()
 			}
-			topics := (reportedTopics(&snap.Brokers[owner]) - a.topics) / renewed[snap.Bundles[i].Owner]
-			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, topics))
+			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, (reportedTopics(owner.Broker)-a.topics)/counts[b.Owner]))
 		}
-		s.h.Readings[snap.Bundles[i].Name] = kept[k]
+		s.h.Readings[b.Name] = kept[k]
 	}
 }
 

@@ -1,6 +1,8 @@
 package loadmodel
 
 import (
+	"cmp"
+	"iter"
 	"maps"
 	"sync"
 	"time"
@@ -15,7 +17,7 @@ import (
 // every bundle, the state of every broker, and what traffic and bundles cost. before is the previous snapshot with its
 // History, or nil. Every decision and display reads this result instead of judging reports itself.
 func Reconcile(before, snap *balance.Snapshot) *loadstate.History {
-	return reconcile(before, snap, options{halfLife: defaultHalfLife})
+	return reconcile(before, snap, options{})
 }
 
 // Reconciled returns a snapshot that has a History: snap, or else a copy that is judged alone.
@@ -54,94 +56,177 @@ func UsageInterval(set *settings.Settings) int64 {
 // options are what a Tracker knows beyond the snapshots.
 type options struct {
 	weights    *load.Weights // nil = the cluster's
-	halfLife   time.Duration // of the averages; 0 = only the latest report counts
+	halfLife   time.Duration // of the averages, if weights is set; 0 = only the latest report counts
 	delays     DelayRules
 	capacities overrides
 	outageAt   int64 // Unix ms when an outage was last seen; 0 = never
 }
 
-// step is one call of Reconcile.
-type step struct {
-	options
+// broker is what a snapshot and a history say about one broker.
+type broker struct {
+	*balance.Broker
 
-	snap, before *balance.Snapshot
-	past         *loadstate.History
-	first        bool // nothing is known from before, and nothing can wait for a later snapshot
-	h            *loadstate.History
-	ownsBundles  bool        // h.Bundles is a copy
-	lagging      func() bool // StatisticsLag, computed once
+	index  int // in the snapshot
+	latest report
+	h      loadstate.BrokerHistory // a copy, which a step brings up to date
+	seen   bool                    // the history has an entry for it
 
-	relieved     map[string]string  // the bundles that have just left in a relief, and the id of their source
-	demands      map[string]Traffic // see earlierDemand
-	strayOrphans bool               // a lost broker's bundles have just gone to unknown owners
+	// The other fields last for one step.
 
-	// By broker.
-	latest  []report
-	brokers []loadstate.BrokerHistory
-	tallies []tally
-	booked  []account // see accounts
+	tally tally
+	moved Traffic // of the bundles that have just come or gone
+	// attributed is the CPU in History.Bundles of the bundles that it owns now, and costly means that it owns any of
+	// those. sumAttributed renews both.
+	attributed float64
+	costly     bool
+	// residual is its measured CPU less what the model accounts for. hostWork is how much more than usual its host uses
+	// beside its process. findResiduals sets both.
+	residual, hostWork float64
 
-	cpu     []cpuState
-	restart []bool // its averages begin again: its reports have just come to cover its moves, or its CPU was attributed
-	sampled []bool // a traffic sample has just adjusted its bundles
+	// anchored means that readings of its process cover its moves. Otherwise its CPU is predicted from an earlier
+	// measurement. measure sets it, and only a traffic sample changes it afterwards.
+	anchored bool
+	// afterMove means that readings, or else its reports, have just come to cover its moves. The difference from the
+	// prediction then corrects the costs of the bundles that moved.
+	afterMove bool
+	restart   bool // its averages begin again: its reports have just come to cover its moves, or its CPU was attributed
+	sampled   bool // a traffic sample has just adjusted its bundles
 }
 
-func reconcile(before, snap *balance.Snapshot, o options) *loadstate.History {
-	if before == nil {
-		before = new(balance.Snapshot)
+// brokersOf returns the brokers of a snapshot, in its order.
+func brokersOf(snap *balance.Snapshot, h *loadstate.History) []*broker {
+	all, nic := make([]*broker, len(snap.Brokers)), impliedNIC(snap)
+	for i := range all {
+		b := &broker{Broker: &snap.Brokers[i], index: i, latest: reportOf(snap, &snap.Brokers[i], nic)}
+		b.h, b.seen = h.Brokers[b.ID]
+		all[i] = b
 	}
-	n := len(snap.Brokers)
-	s := &step{snap: snap, before: before, past: before.History, latest: reportsOf(snap), options: o,
-		brokers: make([]loadstate.BrokerHistory, n), tallies: make([]tally, n), cpu: make([]cpuState, n),
-		restart: make([]bool, n), sampled: make([]bool, n), relieved: map[string]string{},
-		demands: map[string]Traffic{}}
+	return all
+}
+
+// step is one call of Reconcile. Times are Unix ms, and durations are ms.
+type step struct {
+	options
+	prices // as the averages stood before this step; it learns from its own reports last
+
+	snap, before *balance.Snapshot
+	past         *loadstate.History // of before; never changed
+	// h is the result. Its Brokers are those of past until the step ends, because the brokers have their own copies.
+	h       *loadstate.History
+	brokers []*broker
+
+	now, interval, usageInterval, settling int64
+
+	weight    Vector
+	threshold float64     // the utilization above which a broker is overloaded
+	lagging   func() bool // StatisticsLag, computed once
+	first     bool        // nothing is known from before, and nothing can wait for a later snapshot
+
+	revised      bool               // h has changed in a way that another process cannot learn from one observation
+	strayOrphans bool               // a lost broker's bundles have just gone to unknown owners
+	booked       []account          // cache of account; whatever changes a reading must reset it
+	demands      map[string]Traffic // cache of earlierDemand
+}
+
+func newStep(before, snap *balance.Snapshot, o options) *step {
+	set := snap.Settings
+	s := &step{options: o, snap: snap, before: before, past: before.History, now: snap.Now, interval: Interval(set),
+		usageInterval: UsageInterval(set), settling: SettlingTime(set), weight: vectorOf(weightsOf(snap, o.weights)),
+		threshold: overloadThreshold(snap), demands: map[string]Traffic{}}
 	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
 		s.past = &loadstate.History{At: snap.Now - time.Minute.Milliseconds()}
 	}
-	s.lagging = sync.OnceValue(func() bool { return StatisticsLag(snap) })
-	h := *s.past
-	h.At, h.Readings, h.Weights, s.h = snap.Now, nil, o.weights, &h
-	h.WriteQuorum = o.delays.Copies
-	for i := range snap.Brokers {
-		s.brokers[i] = s.past.Brokers[snap.Brokers[i].ID]
+	if o.weights == nil {
+		s.halfLife = defaultHalfLife
 	}
+	h := *s.past
+	h.At, h.Readings, h.Weights, h.WriteQuorum = snap.Now, map[string]loadstate.Reading{}, o.weights, o.delays.Copies
+	h.Bundles, h.Surges, h.Limits = writable(h.Bundles), writable(h.Surges), writable(h.Limits)
+	h.Relieved, h.RelievedFrom = writable(h.Relieved), writable(h.RelievedFrom)
+	s.h, s.brokers = &h, brokersOf(snap, s.past)
+	s.lagging = sync.OnceValue(func() bool { return StatisticsLag(snap) })
+	return s
+}
+
+// writable returns a copy of a map that is never nil.
+func writable[V any](m map[string]V) map[string]V { return maps.Collect(maps.All(m)) }
+
+// orNil returns nil for an empty map, which is what a stored history has in its place.
+func orNil[V any](m map[string]V) map[string]V {
+	if len(m) == 0 {
+		return nil
+	}
+	return m
+}
+
+// reconcile runs the stages that the package comment lists.
+func reconcile(before, snap *balance.Snapshot, o options) *loadstate.History {
+	s := newStep(cmp.Or(before, new(balance.Snapshot)), snap, o)
 	s.followCapacities()
 	s.followSplits()
 	s.followBatches()
-	p := s.fitPrices()
-	s.followMoves(&p)
+	s.prices = s.fitPrices()
+	s.followMoves()
 	s.batchReports()
 	s.followCatchUps()
 	s.judgeBrokers()
 	s.acceptBundles()
 	s.measure()
-	s.followSamples(&p)
+	s.followSamples()
 	s.followFullness()
-	s.followDelays(&p)
-	s.attribute(&p)
-	s.sumNICs(&p)
-	s.average(&p)
-	s.learnIdleCPU(&p)
-	s.reprice(&p)
+	s.followDelays()
+	s.attribute()
+	s.sumNICs()
+	s.average()
+	s.learnIdleCPU()
+	s.reprice()
+	s.prices = s.fitPrices() // the Scale will fit the same, so what follows adds up with its costs
 	s.anchor()
 	s.findSurplus()
-	h.Brokers = make(map[string]loadstate.BrokerHistory, n)
-	for i, b := range s.brokers {
-		// A failing broker can be too slow to give a first report.
-		if _, seen := s.past.Brokers[snap.Brokers[i].ID]; seen || s.latest[i].ok || b.Delay.FailingAt != 0 {
-			h.Brokers[snap.Brokers[i].ID] = b
-		}
-	}
-	return &h
+	return s.result()
 }
 
-// setBundle records what a bundle costs. Without CPU it is forgotten.
-func (s *step) setBundle(name string, b loadstate.BundleHistory) {
-	if !s.ownsBundles {
-		s.h.Bundles, s.ownsBundles = maps.Collect(maps.All(s.h.Bundles)), true
+// result completes the history.
+func (s *step) result() *loadstate.History {
+	h := s.h
+	h.Bundles, h.Surges, h.Limits = orNil(h.Bundles), orNil(h.Surges), orNil(h.Limits)
+	h.Relieved, h.RelievedFrom, h.Readings = orNil(h.Relieved), orNil(h.RelievedFrom), orNil(h.Readings)
+	h.Brokers = make(map[string]loadstate.BrokerHistory, len(s.brokers))
+	for _, b := range s.brokers {
+		if b.seen || b.latest.ok || b.h.Delay.FailingAt != 0 { // a failing broker can be too slow to give a first report
+			h.Brokers[b.ID] = b.h
+		}
 	}
-	if s.h.Bundles[name], s.h.Revision = b, s.past.Revision+1; b.CPU == 0 {
-		delete(s.h.Bundles, name)
+	if s.revised || !maps.Equal(h.Limits, s.past.Limits) {
+		h.Revision++
+	}
+	return h
+}
+
+// broker returns the broker with an id, or nil.
+func (s *step) broker(id string) *broker {
+	if i := s.snap.BrokerIndex(id); i >= 0 {
+		return s.brokers[i]
+	}
+	return nil
+}
+
+// ownerOf returns the broker that owns the named bundle, or nil.
+func (s *step) ownerOf(bundle string) *broker {
+	if i := s.snap.BundleIndex(bundle); i >= 0 {
+		return s.broker(s.snap.Bundles[i].Owner)
+	}
+	return nil
+}
+
+// bundlesOf yields the bundles that a broker owns.
+func bundlesOf(snap *balance.Snapshot, b *balance.Broker) iter.Seq[*balance.Bundle] {
+	return func(yield func(*balance.Bundle) bool) {
+		for _, i := range b.Bundles {
+			if !yield(&snap.Bundles[i]) {
+				return
+			}
+		}
 	}
 }
 
@@ -154,4 +239,19 @@ func (s *step) earlier(bundle int) *balance.Bundle {
 		}
 	}
 	return &all[bundle]
+}
+
+// readings are those of the history as it stands in this step.
+func (s *step) readings() Readings {
+	snap := *s.snap
+	snap.History = s.h
+	return ReadingsOf(&snap)
+}
+
+// account returns the traffic that the readings book on a broker.
+func (s *step) account(b *broker) *account {
+	if s.booked == nil {
+		s.booked = book(s.readings(), s.brokers)
+	}
+	return &s.booked[b.index]
 }

@@ -20,32 +20,29 @@ type report struct {
 	nic             nicSums // the NIC usage and traffic that its NIC is judged by
 }
 
-// reportsOf reads the latest report of each broker.
-func reportsOf(snap *balance.Snapshot) []report {
-	reports, nic := make([]report, len(snap.Brokers)), impliedNIC(snap)
-	for i := range reports {
-		b, s := &snap.Brokers[i], &reports[i]
-		s.traffic, s.ok = Reported(b)
-		all, _ := b.Resources()
-		for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
-			if !valid(u.Limit) || significant(u.Limit) == 0 {
-				continue
-			}
-			s.capacity[r] = u.Limit
-			if valid(u.Usage) {
-				s.usage[r], s.measured[r] = u.Usage, true
-			}
+// reportOf reads a broker's latest report. nic is the speed that a percentage of an estimated broker refers to.
+func reportOf(snap *balance.Snapshot, b *balance.Broker, nic float64) report {
+	x := report{guessedNIC: b.Estimated}
+	x.traffic, x.ok = Reported(b)
+	all, _ := b.Resources()
+	for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
+		if !valid(u.Limit) || significant(u.Limit) == 0 {
+			continue
 		}
-		if s.guessedNIC = b.Estimated; b.Estimated {
-			s.inferBandwidth(nic)
+		x.capacity[r] = u.Limit
+		if valid(u.Usage) {
+			x.usage[r], x.measured[r] = u.Usage, true
 		}
-		if s.capacity == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
-			s.usage[CPU], s.capacity[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
-			s.unitless = true
+		if b.Estimated && r != CPU && u.Limit == percentOnly {
+			x.usage[r], x.capacity[r] = x.usage[r]*nic/percentOnly, nic
 		}
-		s.nic = nicSumsOf(s.usage, s.traffic, UsageInterval(snap.Settings))
 	}
-	return reports
+	if x.capacity == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
+		x.usage[CPU], x.capacity[CPU], x.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
+		x.unitless = true
+	}
+	x.nic = nicSumsOf(x.usage, x.traffic, UsageInterval(snap.Settings))
+	return x
 }
 
 // noCPU is the percent of one core below which a broker has not measured yet: its first figure is a mean since 1970.
@@ -69,40 +66,32 @@ func impliedNIC(snap *balance.Snapshot) float64 {
 	return math.Exp2(math.Floor(math.Log2(median(speeds, 1e7))))
 }
 
-// inferBandwidth converts percentages to kbit/s.
-func (s *report) inferBandwidth(nic float64) {
-	for _, r := range [...]int{BandwidthIn, BandwidthOut} {
-		if s.capacity[r] == percentOnly {
-			s.usage[r], s.capacity[r] = s.usage[r]*nic/percentOnly, nic
-		}
-	}
-}
-
-// averaged returns a report with the history's averages in place of the latest values, and without the CPU that is
+// averaged returns a broker's report with its averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host, or that readings refute. quorum is History.WriteQuorum.
-func averaged(s report, h *loadstate.BrokerHistory, quorum float64) report {
-	s.usage, s.traffic, s.nic = h.Usage, averageTraffic(*h), storedSums(s, h)
-	if !s.guessedNIC { // or its capacity is expressed in the same guess
-		s.nic = s.nic.judged(quorum)
+func (b *broker) averaged(quorum float64) report {
+	x := b.latest
+	x.usage, x.traffic, x.nic = b.h.Usage, averageTraffic(&b.h), b.storedSums()
+	if !x.guessedNIC { // or its capacity is expressed in the same guess
+		x.nic = x.nic.judged(quorum)
 	}
-	s.background = h.Background > 0
-	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background-h.CPU.Overpriced)
-	return s
+	x.background = b.h.Background > 0
+	x.usage[CPU] = max(0, x.usage[CPU]-b.h.Attributed-b.h.Background-b.h.CPU.Overpriced)
+	return x
 }
 
 // fixedUsage is the usage of a broker that no bundle accounts for, given its averaged report.
-func fixedUsage(p *prices, average report, latest *report, h *loadstate.BrokerHistory) (fixed Vector) {
-	usage, cost, now := average.nic.usage(), p.Cost(average.nic.traffic()), p.Cost(latest.traffic)
+func (p *prices) fixedUsage(b *broker, average report) (fixed Vector) {
+	usage, cost, now := average.nic.usage(), p.Cost(average.nic.traffic()), p.Cost(b.latest.traffic)
 	usage[CPU], cost[CPU] = average.usage[CPU], p.Cost(average.traffic)[CPU]
 	for r := range fixed {
 		if average.measured[r] {
 			fixed[r] = residual(usage[r], cost[r], now[r])
 		}
-		if r != CPU && usage[r] > mismatchFactor*latest.usage[r] { // other usage of the NIC may have ended
-			fixed[r] = min(fixed[r], max(0, latest.usage[r]-now[r]))
+		if r != CPU && usage[r] > mismatchFactor*b.latest.usage[r] { // other usage of the NIC may have ended
+			fixed[r] = min(fixed[r], max(0, b.latest.usage[r]-now[r]))
 		}
 	}
-	fixed[CPU] += min(h.Background, h.Usage[CPU]-h.Attributed)
+	fixed[CPU] += min(b.h.Background, b.h.Usage[CPU]-b.h.Attributed)
 	return fixed
 }
 
@@ -116,7 +105,7 @@ func residual(usage, cost, costNow float64) float64 {
 }
 
 // averageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
-func averageTraffic(h loadstate.BrokerHistory) Traffic {
+func averageTraffic(h *loadstate.BrokerHistory) Traffic {
 	return trafficFrom(h.Traffic).WithUnbatched(h.Unbatched)
 }
 

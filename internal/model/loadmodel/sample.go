@@ -5,8 +5,13 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
+
+// Statistics show a surge up to an interval late, averaged with the time before it. A traffic sample adjusts them until
+// they have caught up, but only if it shows an overload that has outlasted a burst. demand.go has the samples that are
+// taken because clients wait.
 
 // sample is the mean of the latest windows of a broker's traffic sample. The zero value has no window.
 type sample struct {
@@ -20,10 +25,14 @@ type sample struct {
 	news        bool    // it has yet to be taken in by takeDemand or correctDemands
 }
 
+// hasSample reports whether a broker has a sample that is still current at a time in Unix ms.
+func (b *broker) hasSample(now int64) bool {
+	return b.Sample != nil && now-b.SampleHeard <= ReportDelay
+}
+
 // sampleSince returns the part of a broker's current sample that began after a time in Unix ms.
-func (s *step) sampleSince(broker int, since int64) (x sample) {
-	b := &s.snap.Brokers[broker]
-	if b.Sample == nil || s.snap.Now-b.SampleHeard > ReportDelay {
+func (s *step) sampleSince(b *broker, since int64) (x sample) {
+	if !b.hasSample(s.now) {
 		return x
 	}
 	first := len(b.Sample.Windows)
@@ -74,4 +83,108 @@ func (x *sample) scaleToMedian() (least float64) {
 		x.served[name] = t.Times(ratio(middle, mean))
 	}
 	return ratio(least, middle)
+}
+
+// SurgeTime is how long, in ms, samples must show an overload before it counts. set may be nil.
+func SurgeTime(set *settings.Settings) int64 { return min(Interval(set), ReportDelay/2) * 9 / 10 }
+
+// followSamples brings History.Surges up to date.
+func (s *step) followSamples() {
+	if maps.DeleteFunc(s.h.Surges, s.outdated); len(s.h.Surges) < len(s.past.Surges) {
+		s.booked = nil
+	}
+	for _, b := range s.brokers {
+		b.h.Capped = b.h.Capped && b.h.MovedAt <= b.h.SampledAt && s.now-b.h.SampledAt <= ReportDelay
+	}
+	for _, b := range s.brokers {
+		if b.Sample != nil && b.SampleHeard > b.h.SampledAt && b.latest.ok {
+			b.h.SampledAt = b.SampleHeard
+			for _, x := range b.Sample.Handovers {
+				s.handOver(b, x)
+			}
+			s.applySample(b)
+		}
+	}
+	same := func(x, y loadstate.Surge) bool { return x.At == y.At }
+	s.revised = s.revised || !maps.EqualFunc(s.h.Surges, s.past.Surges, same)
+}
+
+// outdated reports whether a bundle's statistics have caught up with a sample, refute it, or should have done either.
+// Those that also cover the time before the sample show at least their part of its traffic, if that has lasted.
+func (s *step) outdated(name string, x loadstate.Surge) bool {
+	i := s.snap.BundleIndex(name)
+	if i < 0 {
+		return true
+	}
+	r, sampled := readingOf(&s.snap.Bundles[i], s.h), trafficFrom(x.Traffic).Bytes()
+	if age := s.now - x.At; age > 2*s.usageInterval+s.settling {
+		// An emptied bundle gets no further statistics, and its last ones must not return.
+		return !emptied(x) || r.Traffic.Bytes() == 0 || r.At >= x.At+s.interval || age > longestHold
+	}
+	covered := float64(r.At-ReportDelay/2-x.Since) / float64(s.interval)
+	return covered >= 1 ||
+		r.At > x.At && (r.Traffic.Bytes() < covered*sampled || !x.Delayed && r.Traffic.Bytes() >= sampled)
+}
+
+// applySample adjusts a broker's bundles if its sample shows an overload, or corrects an earlier sample. One that
+// covers a catch-up is left to takeDemand.
+func (s *step) applySample(b *broker) {
+	x := s.sampleSince(b, 0)
+	began := b.SampleHeard - x.span
+	if len(x.windows) < 2 || x.span < SurgeTime(s.snap.Settings) || b.h.State == loadstate.Contradictory ||
+		s.sampleCoversCatchUp(b, began) {
+		return
+	}
+	maps.DeleteFunc(x.served, func(name string, _ Traffic) bool { // it has just come, has no statistics, or is still empty
+		bundle := &s.snap.Bundles[s.snap.BundleIndex(name)]
+		return bundle.OwnerSince > s.now-x.span || readingOf(bundle, s.h).At == 0 ||
+			emptied(s.h.Surges[name]) && x.served[name].BytesIn == 0
+	})
+	least := x.scaleToMedian()
+	kept, corrects := maps.Clone(s.h.Surges), false
+	var reported, accepted, sampled Traffic
+	for bundle := range bundlesOf(s.snap, b.Broker) {
+		if t, ok := x.served[bundle.Name]; ok {
+			reported, sampled = reported.Plus(readingOf(bundle, s.h).Traffic), sampled.Plus(t)
+			accepted, corrects = accepted.Plus(adjustedReading(bundle, s.h).Traffic), corrects || kept[bundle.Name].At != 0
+			s.h.Surges[bundle.Name] = loadstate.Surge{Traffic: t.rates(), Since: began, At: b.SampleHeard}
+		}
+	}
+	if s.booked = nil; b.h.CPU.At < began { // the readings have failed, and the last predates the sample
+		b.h.CPU.At, b.h.CPU.AnchoredAt, b.anchored = 0, 0, false
+	}
+	usage, cpu, u := s.modelled(b), b.h.CPU, 0.0
+	// A new surge outweighs the moves that no readings cover yet, so it does not wait for those.
+	anchored := b.anchored || cpu.At != 0 && cpu.At == b.CPUHeard && sampled.Bytes() > mismatchFactor*accepted.Bytes()
+	if anchored { // CPU that has grown faster than the traffic is no surge: it can be GC or JIT
+		cpu.SurgedAt, cpu.AnchoredAt = began, s.now
+		process, _ := processCPU(b, max(began, b.h.MovedAt*int64(boolean(b.anchored))))
+		cpu.Used = cpu.Unit*process + cpu.Host
+		grown := (cpu.Unit*b.Sample.CPUBefore + cpu.Host) * ratio(s.Cost(sampled)[CPU], s.Cost(reported)[CPU])
+		usage[CPU] = min(cpu.Used, max(usage[CPU], grown))
+	}
+	for r, weight := range s.weight {
+		u = max(u, weight*ratio(usage[r], b.capacity()[r]))
+	}
+	overloads := least*u > s.threshold
+	if b.sampled = corrects || overloads; b.sampled {
+		b.h.Capped, b.h.CPU, b.anchored = math.Abs(u-1) <= 1-saturation, cpu, anchored
+	}
+	if !overloads { // it can be a pause in bursty traffic, so it replaces no statistics
+		maps.DeleteFunc(s.h.Surges, func(name string, _ loadstate.Surge) bool { return kept[name].At == 0 })
+		s.booked = nil
+	}
+}
+
+// Surging reports whether samples give any bundle its traffic. Its history may be nil.
+func Surging(h *loadstate.History) bool {
+	if h == nil {
+		return false
+	}
+	for _, x := range h.Surges {
+		if !emptied(x) {
+			return true
+		}
+	}
+	return false
 }

@@ -21,6 +21,10 @@ const (
 // Vector has one value per resource.
 type Vector [Resources]float64
 
+func (v Vector) plus(o Vector) Vector { return Vector{v[0] + o[0], v[1] + o[1], v[2] + o[2]} }
+
+func vectorOf(w load.Weights) Vector { return Vector{w.CPU, w.BandwidthIn, w.BandwidthOut} }
+
 // Scale converts traffic to load and utilization. It is immutable. Slices are indexed by broker.
 type Scale struct {
 	prices
@@ -35,47 +39,38 @@ type Scale struct {
 	State []loadstate.Consistency
 
 	snap    *balance.Snapshot
-	latest  []report
-	cpu     []loadstate.CPUHistory
+	brokers []*broker // one without a usable report has no CPU history here
 	weights load.Weights
 
-	reportedCPU []float64 // latest has the readings instead, if there are any
-	passing     []float64 // the part of fixed CPU that readings show, but the averages of its reports do not yet
-
-	upper  bool      // see Model.Upper
-	memory []float64 // weighted utilization of heap or direct memory, which no move changes
+	passing []float64 // the part of fixed CPU that readings show, but the averages of its reports do not yet
+	memory  []float64 // weighted utilization of heap or direct memory, which no move changes
+	upper   bool      // see Model.Upper
 }
 
 // NewScale calibrates the model from the brokers' reports and the snapshot's history.
 func NewScale(snap *balance.Snapshot) *Scale {
 	snap = Reconciled(snap)
 	h, n := snap.History, len(snap.Brokers)
-	s := &Scale{snap: snap, latest: reportsOf(snap), weights: weightsOf(snap, h.Weights),
+	s := &Scale{snap: snap, brokers: brokersOf(snap, h), weights: weightsOf(snap, h.Weights),
 		Threshold: overloadThreshold(snap), Capacity: make([]Vector, n), Fixed: make([]Vector, n),
 		Background: make([]float64, n), memory: make([]float64, n), passing: make([]float64, n),
-		State: make([]loadstate.Consistency, n), cpu: make([]loadstate.CPUHistory, n), reportedCPU: make([]float64, n)}
-	average, pasts := make([]report, n), make([]loadstate.BrokerHistory, n)
-	for i := range average {
-		past, seen := h.Brokers[snap.Brokers[i].ID]
-		if average[i] = s.latest[i]; seen && average[i].ok {
-			average[i], pasts[i] = averaged(s.latest[i], &past, h.WriteQuorum), past
+		State: make([]loadstate.Consistency, n)}
+	average := make([]report, n)
+	for i, b := range s.brokers {
+		if average[i] = b.latest; b.seen && b.latest.ok {
+			average[i] = b.averaged(h.WriteQuorum)
+		} else { // its averages and readings belong to a report that it no longer has
+			b.h = loadstate.BrokerHistory{Delay: b.h.Delay, CatchUp: b.h.CatchUp, MovedAt: b.h.MovedAt,
+				Throttled: b.h.Throttled, Capped: b.h.Capped}
 		}
 	}
 	s.prices = fitPrices(average, h)
 	s.readCapacities()
-	for i := range snap.Brokers {
-		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], &s.latest[i], &pasts[i]),
-			pasts[i].Background, pasts[i].State
-		for r, surplus := range pasts[i].Surplus {
-			s.Fixed[i][r] += surplus
-		}
-		s.reportedCPU[i] = s.latest[i].usage[CPU]
-		if s.cpu[i] = pasts[i].CPU; s.cpu[i].At != 0 {
-			s.latest[i].usage[CPU] = s.cpu[i].Used
-		}
-		if s.cpu[i].AnchoredAt != 0 {
-			s.passing[i] = max(0, s.cpu[i].Fixed-s.Fixed[i][CPU]+pasts[i].Surplus[CPU])
-			s.Fixed[i][CPU] = s.cpu[i].Fixed
+	for i, b := range s.brokers {
+		s.Fixed[i], s.Background[i], s.State[i] = s.fixedUsage(b, average[i]).plus(b.h.Surplus), b.h.Background, b.h.State
+		if b.h.CPU.AnchoredAt != 0 {
+			s.passing[i] = max(0, b.h.CPU.Fixed-s.Fixed[i][CPU]+b.h.Surplus[CPU])
+			s.Fixed[i][CPU] = b.h.CPU.Fixed
 		}
 		s.memory[i], _ = s.Memory(i)
 	}
@@ -101,11 +96,10 @@ func weightsOf(snap *balance.Snapshot, own *load.Weights) load.Weights {
 
 func (s *Scale) readCapacities() {
 	const absurd = 1000 // times the median
-	reported := make([]float64, 0, len(s.latest))
-	for r, weight := range (Vector{s.weights.CPU, s.weights.BandwidthIn, s.weights.BandwidthOut}) {
-		reported = reported[:0]
-		for i := range s.latest {
-			if x := s.latest[i].capacity[r]; x > 0 {
+	for r, weight := range vectorOf(s.weights) {
+		var reported []float64
+		for _, b := range s.brokers {
+			if x := b.latest.capacity[r]; x > 0 {
 				reported = append(reported, x)
 			}
 		}
@@ -113,9 +107,9 @@ func (s *Scale) readCapacities() {
 			s.Weight[r] = weight
 		}
 		usual := median(reported, 100)
-		for i := range s.latest {
+		for i, b := range s.brokers {
 			s.Capacity[i][r] = usual
-			if x := s.latest[i].capacity[r]; x > usual/absurd && x < usual*absurd {
+			if x := b.latest.capacity[r]; x > usual/absurd && x < usual*absurd {
 				s.Capacity[i][r] = x
 			}
 		}
@@ -146,26 +140,28 @@ func (s *Scale) Memory(broker int) (float64, event.Resource) {
 }
 
 // Known reports whether a broker has a usable load report.
-func (s *Scale) Known(broker int) bool { return s.latest[broker].ok }
+func (s *Scale) Known(broker int) bool { return s.brokers[broker].latest.ok }
 
 // Saturated reports whether a broker has run out of a resource, so that its traffic may understate demand.
-func (s *Scale) Saturated(broker int) bool { return s.saturatedAt(broker, s.latest[broker].usage) }
+func (s *Scale) Saturated(broker int) bool { return s.brokers[broker].saturated(math.Inf(1)) }
 
 // Throttles is like Saturated, but CPU readings count only if a report agrees. They cover so few seconds that a burst
 // can fill them, whereas a surge that lasts shows in a traffic sample.
 func (s *Scale) Throttles(broker int) bool {
-	usage := s.latest[broker].usage
-	usage[CPU] = min(usage[CPU], s.reportedCPU[broker])
-	return s.saturatedAt(broker, usage)
+	b := s.brokers[broker]
+	return b.saturated(b.latest.usage[CPU])
 }
 
-func (s *Scale) saturatedAt(broker int, usage Vector) bool {
-	for r, capacity := range s.latest[broker].capacity {
+// saturated reports whether a broker has run out of a resource, if it uses so much CPU at most.
+func (b *broker) saturated(mostCPU float64) bool {
+	usage := b.latest.usage
+	usage[CPU] = min(b.usedCPU(), mostCPU)
+	for r, capacity := range b.latest.capacity {
 		if capacity > 0 && usage[r] >= saturation*capacity {
 			return true
 		}
 	}
-	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Capped || s.Relief(broker) == loadstate.ReliefDue
+	return b.h.Capped || b.h.Delay.Relief == loadstate.ReliefDue
 }
 
 // LoadAt returns a broker's load with the given client traffic, as a fraction of its capacity.

@@ -59,13 +59,6 @@ func (m *Model) Idle() bool {
 	return broker < 0
 }
 
-func (m *Model) total() (sum Traffic) {
-	for i := range m.accounts {
-		sum = sum.Plus(m.accounts[i].clients)
-	}
-	return sum
-}
-
 func (m *Model) levels() *pools {
 	if m.pools == nil {
 		m.pools = &pools{of: Pools(m.snap, m.serves)}
@@ -89,7 +82,11 @@ func (m *Model) levels() *pools {
 }
 
 func (m *Model) sizes() []float64 {
-	cost := m.Cost(m.total().Plus(Traffic{BytesIn: 1, BytesOut: 1, Messages: 0.002})) // some traffic, even when idle
+	var total Traffic
+	for i := range m.accounts {
+		total = total.Plus(m.Traffic(i))
+	}
+	cost := m.Cost(total.Plus(Traffic{BytesIn: 1, BytesOut: 1, Messages: 0.002})) // some traffic, even when idle
 	sizes, largest := make([]float64, len(m.accounts)), 0.0
 	for i := range sizes {
 		sizes[i] = m.fit(i, Vector{}, cost, 1)

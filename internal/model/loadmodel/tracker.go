@@ -1,15 +1,14 @@
 package loadmodel
 
 import (
-	"slices"
+	"cmp"
+	"maps"
 	"sync"
-	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Tracker carries the model's history from one snapshot of a cluster to the next. The zero value uses the cluster's
@@ -17,29 +16,15 @@ import (
 type Tracker struct {
 	Delays DelayRules // set before the first observation
 
-	capacities overrides
-	weights    *load.Weights // set with halfLife, for ballastLoadSource=derived
-	halfLife   time.Duration
-
-	mu       sync.Mutex
-	before   *balance.Snapshot
-	adopted  adoptedCapacities
-	outageAt int64
-}
-
-// overrides are the capacities that an operator has stated, by broker id or "*".
-type overrides map[string]load.Capacity
-
-func (o overrides) of(broker string) load.Capacity {
-	if c, named := o[broker]; named {
-		return c
-	}
-	return o["*"]
+	mu      sync.Mutex
+	options                   // its weights are set with halfLife, for ballastLoadSource=derived
+	before  *balance.Snapshot // a copy of the last snapshot, which always has a History; nil before the first
+	adopted adoptedCapacities
 }
 
 // NewTracker returns a tracker that overrides the reported capacities, keyed by broker id or "*".
 func NewTracker(own *settings.Ballast, capacities map[string]load.Capacity) *Tracker {
-	t := &Tracker{capacities: capacities}
+	t := &Tracker{options: options{capacities: capacities}}
 	if own != nil && own.BallastLoadSource == "derived" {
 		t.halfLife = own.BallastLoadHalfLife
 		t.weights = &load.Weights{CPU: own.BallastCPUWeight, Memory: own.BallastMemoryWeight,
@@ -54,16 +39,33 @@ func NewTracker(own *settings.Ballast, capacities map[string]load.Capacity) *Tra
 func (t *Tracker) Observe(snap *balance.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.adopted.apply(snap)
-	t.override(snap)
-	o := options{halfLife: defaultHalfLife, delays: t.Delays, capacities: t.capacities, outageAt: t.outageAt}
-	if t.weights != nil {
-		o.weights, o.halfLife = t.weights, t.halfLife
+	t.correctCapacities(snap)
+	t.delays = t.Delays
+	snap.History = reconcile(t.before, snap, t.options)
+	t.noteGiven(snap)
+	t.before = new(*snap)
+}
+
+// noteGiven writes the brokers' zones and the capacity overrides into a snapshot's new History, so that commands need
+// not share the leader's configuration.
+func (t *Tracker) noteGiven(snap *balance.Snapshot) {
+	h, zones := snap.History, map[string]string{}
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; b.Zone != "" {
+			zones[b.ID] = b.Zone
+		}
 	}
-	snap.History = reconcile(t.before, snap, o)
-	noteGiven(snap, t.capacities)
-	kept := *snap
-	t.before = &kept
+	if !maps.Equal(h.Zones, zones) || !maps.Equal(h.Overrides, t.capacities) {
+		h.Zones, h.Overrides = zones, t.capacities
+		h.Revision++
+	}
+}
+
+// SetOverrides replaces the capacities that NewTracker was given.
+func (t *Tracker) SetOverrides(capacities map[string]load.Capacity) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.capacities = capacities
 }
 
 // NoteOutage says when an outage of storage or metadata was last seen, in Unix ms. The reports that can cover it do not
@@ -78,78 +80,20 @@ func (t *Tracker) NoteOutage(at int64) {
 func (t *Tracker) Adopt(h *loadstate.History) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var before balance.Snapshot
 	adopted := *h
-	if adopted.Readings = nil; t.before != nil {
-		before, adopted.Readings = *t.before, t.before.History.Readings
-	}
-	before.History, t.before = &adopted, &before
-	t.adopted = capacitiesOf(h)
-}
-
-// override rewrites the capacities in copies of the reports, so that every reader sees the same.
-func (t *Tracker) override(snap *balance.Snapshot) {
-	if len(t.capacities) == 0 {
-		return
-	}
-	snap.Brokers, snap.Load = slices.Clone(snap.Brokers), slices.Clone(snap.Load)
-	weights := weightsOf(snap, t.weights)
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		c := t.capacities.of(b.ID)
-		if b.Local != nil {
-			d := *b.Local
-			setCapacities(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
-			b.Local = &d
-		}
-		if b.Report != nil && b.Report.SystemResourceUsage != nil {
-			report, u := *b.Report, *b.Report.SystemResourceUsage
-			setCapacities(c, &u.CPU, &u.Memory, &u.DirectMemory, &u.BandwidthIn, &u.BandwidthOut)
-			b.Report, report.SystemResourceUsage = &report, &u
-		}
-		if b.Load != nil {
-			overrideLoadData(b, c, weights)
-			if at := snap.LoadIndex(b.ID); at >= 0 {
-				snap.Load[at].Data = *b.Load
-			}
-		}
+	t.before = cmp.Or(t.before, &balance.Snapshot{History: new(loadstate.History)})
+	adopted.Readings = t.before.History.Readings // they are not stored, and belong to this process's snapshot
+	t.before.History, t.adopted = &adopted, adoptedCapacities{}
+	for id, b := range h.Brokers {
+		t.adopted[id] = b.Limit
 	}
 }
 
-// overrideLoadData also rescales the figures that the broker computed from its own capacities.
-func overrideLoadData(b *balance.Broker, c load.Capacity, weights load.Weights) {
-	before, _ := b.Resources()
-	d := *b.Load
-	setCapacities(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
-	if b.Estimated { // its usage is only known relative to a guessed capacity
-		d.CPU.Usage *= ratio(d.CPU.Limit, before.CPU.Limit)
-		d.Memory.Usage *= ratio(d.Memory.Limit, before.Memory.Limit)
-		d.DirectMemory.Usage *= ratio(d.DirectMemory.Limit, before.DirectMemory.Limit)
-		if c.BandwidthIn > 0 {
-			d.BandwidthIn.Usage = max(d.BandwidthIn.Usage, d.MsgThroughputIn*kbitPerByte)
-		}
-		if c.BandwidthOut > 0 {
-			d.BandwidthOut.Usage = max(d.BandwidthOut.Usage, d.MsgThroughputOut*kbitPerByte)
-		}
-	}
-	b.Load = &d
-	after, _ := b.Resources()
-	if after == before {
-		return
-	}
-	lag := 1.0
-	if was := load.WeightedMax(before, weights); was > 0 {
-		lag = d.WeightedMaxEMA / was
-	}
-	d.WeightedMaxEMA = lag * load.WeightedMax(after, weights)
-	d.MaxResourceUsage = load.WeightedMax(after, load.Weights{CPU: 1, DirectMemory: 1, BandwidthIn: 1, BandwidthOut: 1})
-}
-
-// setCapacities takes the resources in the order of load.Capacity's fields.
-func setCapacities(c load.Capacity, resources ...*event.ResourceUsage) {
-	for i, x := range [...]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
-		if x > 0 {
-			resources[i].Limit = x
-		}
+// ForgetLimit continues from the history that WithoutLimit leaves.
+func (t *Tracker) ForgetLimit(broker string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.before != nil {
+		t.before.History = WithoutLimit(t.before.History, broker)
 	}
 }

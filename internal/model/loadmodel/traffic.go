@@ -96,22 +96,3 @@ func fromRates(bytesIn, bytesOut, messagesIn, messagesOut float64) (Traffic, boo
 	messages := significant(messagesIn + messagesOut)
 	return Traffic{BytesIn: significant(bytesIn), BytesOut: significant(bytesOut), Messages: messages}, true
 }
-
-// significant rounds a value down to 0 if it is too small to divide by.
-func significant(x float64) float64 {
-	if x < 1e-9 {
-		return 0
-	}
-	return x
-}
-
-// valid rejects NaN, negative values and values too large to add up.
-func valid(x float64) bool { return x >= 0 && x < 1e15 }
-
-// ratio is x/y, or 0 unless y is positive.
-func ratio(x, y float64) float64 {
-	if y > 0 {
-		return x / y
-	}
-	return 0
-}

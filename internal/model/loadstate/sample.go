@@ -11,6 +11,16 @@ type TrafficSample struct {
 	// CPUBefore is the average before the first window, over about the time that the broker's own report covers.
 	CPUBefore float64        `json:"cpuBefore"`
 	Windows   []SampleWindow `json:"windows"` // consecutive, oldest first
+	// Handovers take the place of Windows once, when segments have been sealed.
+	Handovers []Handover `json:"handovers,omitempty"`
+}
+
+// Handover says that a split or a merge has sealed a segment, whose traffic has gone on to its successors.
+type Handover struct {
+	Bundle string     `json:"bundle"`
+	Left   [3]float64 `json:"left"` // the traffic that stays in that bundle, as in SampleWindow
+	To     []uint32   `json:"to"`   // the hashes of the successors' names
+	Age    int64      `json:"age"`  // the most ms that can have passed since the seal
 }
 
 // SampleWindow is the traffic between two readings of a broker's topic counters.

@@ -27,7 +27,7 @@ var (
 	ZonesUnknown = plan.Code{ID: "SIZE_ZONES_UNKNOWN",
 		Template: "ballastSurviveZoneLoss is set, but {why}, so no scale-in is recommended"}
 	LargeBundle = plan.Code{ID: "SIZE_LARGE_BUNDLE",
-		Template: "{bundle} alone exceeds {target}% of a broker and should be split; " +
+		Template: "{bundle} alone exceeds {target}% of a broker and should be split, or else its hot topic or segment; " +
 			"{brokers} brokers carry the load with one lost"}
 	Unreachable = plan.Code{ID: "SIZE_UNREACHABLE",
 		Template: "no broker count reaches {target}% utilization, because of isolation policies or load that does not " +
@@ -64,6 +64,7 @@ type Recommendation struct {
 	Target  float64     `json:"target"`  // utilization, a fraction
 	Why     plan.Reason `json:"why"`
 
+	Oversized string `json:"-"` // the bundle of LargeBundle
 	// Memory is set if a broker's memory is above the target. Why ends with its text.
 	Memory plan.Reason `json:"memory,omitzero"`
 	// Zone is set if the cluster has zones and the count does not cover the loss of one, or if the goal asks for that and
@@ -151,6 +152,7 @@ func NeededUnless(canceled <-chan struct{}, snap *balance.Snapshot, factor float
 		code = Unreachable
 	} else if p.oversized != "" {
 		code, numbers = LargeBundle, append(numbers, plan.S("bundle", p.oversized))
+		r.Oversized = p.oversized
 	}
 	r.because(code.Because(numbers...))
 	return r, !p.isCanceled()

@@ -34,7 +34,7 @@ func (c *checker) delays() {
 		if d.Why.Code != delay.Delayed.ID || d.Cause == loadstate.CauseUnknown {
 			advice = "see \"Clients are waiting\" in docs/troubleshooting.md"
 		}
-		c.add(Load, Warning, d.Broker, d.Why, advice)
+		c.add(Load, Warning, d.Broker, d.Why, blaming(advice, d.Culprit))
 	}
 	for _, a := range c.Applications {
 		c.add(Load, Info, a.Broker, a.Why, "check the consumers and the rate limits of those topics")

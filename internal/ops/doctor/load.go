@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
 )
 
 // UnusedOverride is a capacity override that applies to no broker.
@@ -40,13 +41,24 @@ func (c *checker) surges() {
 	}
 }
 
+// blaming adds the topic or namespace behind a broker's trouble to some advice, and what helps with that.
+func blaming(advice string, f *culprit.Finding) string {
+	if f.Culprit() != nil {
+		advice += ". " + f.Headline()
+	}
+	if f != nil && f.Advice != nil {
+		advice += " " + f.Advice.Sentences()
+	}
+	return advice
+}
+
 func (c *checker) load() {
 	c.stuck()
 	c.delays()
 	c.capacities()
 	for _, o := range c.Overloads {
 		c.add(Load, Warning, o.Broker, BrokerOverloaded.Because(plan.S("resource", o.Resource),
-			plan.N("utilization", o.Utilization), plan.N("limit", o.Limit)), o.Remedy.Text)
+			plan.N("utilization", o.Utilization), plan.N("limit", o.Limit)), blaming(o.Remedy.Text, o.Culprit))
 	}
 	seen := map[[2]string]bool{}
 	for _, why := range c.Blind {

@@ -68,6 +68,7 @@ func liveRates(ctx context.Context, from cluster.Sampled, broker string,
 	})
 	busiest = busiest[:min(len(busiest), countedTopics)]
 	var counters culprit.Counters
+	segments := make([]*cluster.SegmentTraffic, len(busiest)) // the first reading's factors apply to both
 	read := func() {
 		totals, at := make([]*cluster.TopicCounters, len(busiest)), make([]time.Time, len(busiest))
 		g, ctx := errgroup.WithContext(ctx) // the first failure spares the broker the rest
@@ -81,9 +82,14 @@ func liveRates(ctx context.Context, from cluster.Sampled, broker string,
 		}
 		_ = g.Wait() // the list's rates stand in
 		for i, x := range totals {
-			if x != nil {
-				counters.Add(busiest[i].Topic, at[i], x.Totals)
+			if x == nil {
+				continue
 			}
+			if segments[i] = cmp.Or(segments[i], x.Segment); segments[i] != nil {
+				stored, per := x.Totals[0], segments[i].PerByte
+				x.Totals = cluster.Rates{stored * per[0], stored * per[1], stored * per[2]}
+			}
+			counters.Add(busiest[i].Topic, at[i], x.Totals)
 		}
 	}
 	began := time.Now()

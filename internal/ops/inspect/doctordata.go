@@ -43,6 +43,7 @@ func (e *examination) load(ctx context.Context) error {
 	}
 	load := status.LoadOf(cy)
 	load.Led = e.facts.Acting > 0
+	Attribute(ctx, e.Cluster, load)
 	e.facts.Overloads, e.facts.Applications = load.Overloads(), load.ApplicationDelays()
 	e.facts.Delays, e.facts.Limits = load.Delays(), map[string]*loadreport.ObservedLimit{}
 	e.facts.Carried = map[string]float64{}

@@ -42,25 +42,22 @@ func (e *examination) scalable(ctx context.Context) error {
 	topics := slices.SortedFunc(maps.Keys(traffic), func(a, b string) int {
 		return cmp.Or(cmp.Compare(traffic[b], traffic[a]), cmp.Compare(a, b))
 	})
-	found := make([]admin.Scaling, min(len(topics), mostScalable))
+	found := make([]map[string]bool, min(len(topics), mostScalable))
 	var reads errgroup.Group
 	reads.SetLimit(topicReads)
 	for i := range found {
 		reads.Go(func() (err error) {
-			if found[i], err = e.Admin.Scaling(ctx, topics[i]); errors.Is(err, webclient.NotFound) {
+			if found[i], err = e.Admin.MaybeUnregistered(ctx, topics[i]); errors.Is(err, webclient.NotFound) {
 				return nil
 			}
 			return err
 		})
 	}
 	err := reads.Wait()
-	for i, s := range found {
-		for _, name := range s.MaybeUnregistered() {
-			sub := s.Subscriptions[name]
-			if missing := len(sub.UncoveredSegmentIDs) > 0; missing || s.AutoScale.Policy.Enabled {
-				e.facts.Queues = append(e.facts.Queues, doctor.Queue{Topic: topics[i], Subscription: name, Missing: missing,
-					Path: admin.RegistrationPath(topics[i], name)})
-			}
+	for i, lacking := range found {
+		for _, name := range slices.Sorted(maps.Keys(lacking)) {
+			e.facts.Queues = append(e.facts.Queues, doctor.Queue{Topic: topics[i], Subscription: name,
+				Missing: lacking[name], Path: admin.RegistrationPath(topics[i], name)})
 		}
 	}
 	e.facts.UnreadScalable = len(topics) - len(found)

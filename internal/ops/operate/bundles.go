@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -22,6 +23,9 @@ var (
 	splitsOneTopic = plan.Code{ID: "SPLIT_OF_ONE_TOPIC",
 		Template: "it has {topics} topics: a split cannot divide a topic; partition the topic to spread it, " +
 			"or name its segment if it is scalable"}
+	hotSegment = plan.Code{ID: "BUNDLE_HAS_HOT_SEGMENT",
+		Template: "{segment} has most of its traffic, which only that segment's split divides: " +
+			"run ballast split {segment} --execute"}
 )
 
 // The words that stand for a bundle, as pulsar-admin has them.
@@ -89,19 +93,39 @@ func (l *Live) Split(ctx context.Context, name, namespace string, at []string, w
 		return ds, nil, err
 	}
 	bundle, err := l.splittable(ctx, name, namespace)
+	if name == hottest { // it can be a bundle of one topic, which is not selected
+		left = l.HotSegment(ctx, l.top(hottest, namespace, 1))
+	} else {
+		left = l.HotSegment(ctx, bundle)
+	}
+	if err != nil && len(left) > 0 {
+		err = fmt.Errorf("cannot split %s: %s", left[0].Bundle, left[0].Why)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := checkBoundaries(bundle.Name, at); err != nil {
 		return nil, nil, err
 	}
-	if bundle.Known && bundle.Stats.Topics < 2 {
+	if bundle.Known && bundle.Stats.Topics < 2 && len(left) == 0 {
 		left = append(left, plan.LeftOut{Bundle: bundle.Name,
 			Why: splitsOneTopic.Because(plan.N("topics", bundle.Stats.Topics))})
 	}
 	d := l.decision(plan.Split, bundle.Name, bundle.Owner, "", why)
 	d.Boundaries = at
 	return []plan.Decision{d}, left, nil
+}
+
+// HotSegment returns the advice to split a segment, if that has most of a bundle's traffic. b may be nil.
+func (l *Live) HotSegment(ctx context.Context, b *balance.Bundle) []plan.LeftOut {
+	if b == nil {
+		return nil
+	}
+	segment := l.Admin.HotSegment(ctx, b.Owner, b.Name)
+	if segment == "" {
+		return nil
+	}
+	return []plan.LeftOut{{Bundle: b.Name, Why: hotSegment.Because(plan.S("segment", segment))}}
 }
 
 // splittable is the bundle that a name or one of the words stands for.
@@ -126,12 +150,20 @@ func (l *Live) splittable(ctx context.Context, name, namespace string) (*balance
 }
 
 // most is the bundle with most topics or most throughput, of those that a split can divide.
-func (l *Live) most(ctx context.Context, word, namespace string) (best *balance.Bundle, err error) {
+func (l *Live) most(ctx context.Context, word, namespace string) (*balance.Bundle, error) {
 	if namespace != "" {
 		if _, err := l.Admin.Bundles(ctx, namespace); err != nil {
 			return nil, fmt.Errorf("--namespace %s: %w", namespace, err)
 		}
 	}
+	if best := l.top(word, namespace, 2); best != nil {
+		return best, nil
+	}
+	return nil, errors.New("no bundle has two topics or more: a split would not help")
+}
+
+// top is the bundle that a word stands for among those with at least so many topics, or nil.
+func (l *Live) top(word, namespace string, topics int64) (best *balance.Bundle) {
 	score := func(b *balance.Bundle) float64 {
 		if word == largest {
 			return float64(b.Stats.Topics)
@@ -140,7 +172,7 @@ func (l *Live) most(ctx context.Context, word, namespace string) (best *balance.
 	}
 	for i := range l.Look.Snapshot.Bundles {
 		b := &l.Look.Snapshot.Bundles[i]
-		if !b.Known || b.Owner == "" || b.Stats.Topics < 2 || namespace != "" && b.Namespace != namespace ||
+		if !b.Known || b.Owner == "" || b.Stats.Topics < topics || namespace != "" && b.Namespace != namespace ||
 			!event.IsOrdinary(b.Namespace) {
 			continue
 		}
@@ -148,11 +180,7 @@ func (l *Live) most(ctx context.Context, word, namespace string) (best *balance.
 			best = b
 		}
 	}
-	if best == nil {
-		return nil, errors.New("no bundle has two topics or more: a split would not help; to divide a scalable topic, " +
-			"name its segment")
-	}
-	return best, nil
+	return best
 }
 
 // checkBoundaries checks that hashes lie inside a bundle and rise.
@@ -254,26 +282,25 @@ func (l *Live) decision(action plan.Action, bundle, source, destination string, 
 	return d
 }
 
-// owned is a bundle when a broker serves it. Where the owners in a look follow from load reports the brokers are asked
-// before a bundle counts as nobody's: of one that does not report nothing is known.
+// owned returns a bundle if a broker serves it. Load reports can omit a bundle, or still list one that has just moved,
+// so the brokers are asked. If they do not answer, the owner in the reports stands, also for its other bundles.
 func (l *Live) owned(ctx context.Context, bundle string) (*balance.Bundle, bool, error) {
-	at := func() (*balance.Bundle, bool) {
-		i := l.Look.Snapshot.BundleIndex(bundle)
-		if i < 0 || l.Look.Snapshot.Bundles[i].Owner == "" {
-			return nil, false
+	reported := ""
+	if i := l.Look.Snapshot.BundleIndex(bundle); i >= 0 {
+		if reported = l.Look.Snapshot.Bundles[i].Owner; reported != "" && slices.Contains(l.slowOwners, reported) {
+			return &l.Look.Snapshot.Bundles[i], true, nil
 		}
-		return &l.Look.Snapshot.Bundles[i], true
 	}
-	if b, ok := at(); ok {
-		return b, true, nil
+	began := time.Now()
+	o, err := l.Views.Owner(ctx, bundle, reported)
+	if err != nil || time.Since(began) > time.Second {
+		l.slowOwners = append(l.slowOwners, reported)
 	}
-	o, err := l.Views.Owner(ctx, bundle)
-	if err != nil {
+	switch {
+	case err == nil && o.State == event.Owned && o.Owner != "" && o.Owner != reported:
+		l.Look.Snapshot = l.Look.Snapshot.WithOwners(map[string]string{bundle: o.Owner})
+	case reported == "":
 		return nil, false, err
 	}
-	if o.Owner != "" && o.State == event.Owned {
-		l.Look.Snapshot = l.Look.Snapshot.WithOwners(map[string]string{bundle: o.Owner})
-	}
-	b, ok := at()
-	return b, ok, nil
+	return &l.Look.Snapshot.Bundles[l.Look.Snapshot.BundleIndex(bundle)], true, nil
 }

@@ -63,6 +63,8 @@ type Live struct {
 
 	topic     *NamedTopic // that has selected the bundle
 	overloads []Harm      // of a planned drain
+
+	slowOwners []string // brokers that have not confirmed a bundle promptly
 }
 
 // readTime is how long load reports and the ownership topic may take to be read.

@@ -79,4 +79,9 @@ func TestWhoOwnsWhatNoReportNames(t *testing.T) {
 	if err != nil || !ok || b.Owner != "a:1" || b.State != event.Owned || l.Look.Snapshot.Bundles[0].Owner != "a:1" {
 		t.Errorf("the brokers say a:1: %v, %+v, %v", ok, b, err)
 	}
+	for _, v.owner = range []string{"b:1", ""} { // it moves before the next report, and then nobody answers
+		if b, _, err := l.owned(t.Context(), bundle); err != nil || b.Owner != "b:1" {
+			t.Errorf("the brokers say %q: %+v, %v", v.owner, b, err)
+		}
+	}
 }

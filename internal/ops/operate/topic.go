@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -136,14 +137,11 @@ func (l *Live) splitSegment(ctx context.Context, segment string, why plan.Reason
 	if err != nil {
 		return nil, err
 	}
-	s, err := l.Admin.Scaling(ctx, topic)
-	if err == nil {
-		err = s.Obstacle(true)
-	}
+	unregistered, err := l.Admin.MaybeUnregistered(ctx, topic)
 	if err != nil {
 		return nil, fmt.Errorf("cannot split %s: %w", segment, err)
 	}
-	if names := s.MaybeUnregistered(); len(names) > 0 {
+	if names := slices.Sorted(maps.Keys(unregistered)); len(names) > 0 {
 		l.Warnings = append(l.Warnings, plan.LeftOut{Why: splitsRegister.Because(
 			plan.S("subscriptions", strings.Join(names, ", ")), plan.S("topic", topic))})
 	}

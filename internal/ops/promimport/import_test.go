@@ -186,6 +186,16 @@ func TestTopicsAreSummedInTheClustersBundles(t *testing.T) {
 	}
 }
 
+// Pulsar 5.0.1 labels a segment's metrics with its whole name, whose hash gives its bundle.
+func TestSegmentsAreSummedInTheirOwnBundles(t *testing.T) {
+	s := &promtest.Server{Scrape: 60}
+	s.Broker(at(1), "b1", constant(20))
+	s.Broker(at(2), "b2", constant(20))
+	s.Topic(at(1), "segment://t/n/clicks/0000-7fff-1", constant(10)) // hash 0xa7cb33bc
+	s.Topic(at(2), "segment://t/n/clicks/8000-ffff-2", constant(30)) // hash 0x43d35811
+	mustImport(t, s, halfHour()).expect(t, "0: b1 b2 t/n/40_80=b2:30 t/n/80_c0=b1:10")
+}
+
 func TestAssumedBundlesAreHalvedWhereOwnersDiffer(t *testing.T) {
 	r, rest := mustImport(t, topicCluster(), halfHour()), " t/n/80_a0=b2:30 t/n/a0_c0=b1:42"
 	r.expect(t, "0: b1 b2 t/n/00_40=b1:30"+rest, "12: b1 b2 t/n/00_20=b1:10 t/n/20_40=b2:20"+rest)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,6 +66,40 @@ func readLayout(ctx context.Context, read reader, topic string) (l Layout, err e
 	slices.SortFunc(l.Active, byKeys)
 	slices.SortFunc(l.Sealed, byKeys)
 	return l, nil
+}
+
+// Successors implements cluster.Lineage.
+func (c *Client) Successors(ctx context.Context, segment string) (names []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	s, _ := cluster.ParseSegment(segment)
+	l, err := c.Layout(ctx, s.Topic)
+	for _, o := range l.Active {
+		if s.SucceededBy(o) {
+			names = append(names, o.String())
+		}
+	}
+	return names, err
+}
+
+// HotSegment returns the active segment with most of a bundle's traffic in its owner's statistics, or "".
+func (c *Client) HotSegment(ctx context.Context, owner, bundle string) string {
+	if !c.scalable.Load() {
+		return ""
+	}
+	topics, _ := c.Topics(ctx, owner, activeAge) // it is only advice
+	hot, most, all := "", 0.0, 0.0
+	for _, t := range topics {
+		if bytes := t.MsgThroughputIn + t.MsgThroughputOut; t.Bundle == bundle {
+			if all += bytes; bytes > most && t.Producers > 0 && cluster.IsSegment(t.Topic) {
+				hot, most = t.Topic, bytes
+			}
+		}
+	}
+	if most <= all/2 {
+		return ""
+	}
+	return hot
 }
 
 // scalableTopics lists those of a namespace. Brokers without the feature are not asked.
@@ -140,17 +173,16 @@ type Scaling struct {
 		}
 	}
 	Layout struct {
-		Segments map[int64]struct{ State string }
+		Segments map[int64]struct{ State, OwnerBroker string } // no owner = its statistics are left out
 	}
 	Subscriptions map[string]ScalableSubscription
 }
 
 // ScalableSubscription is a subscription across all segments.
 type ScalableSubscription struct {
-	Type                string // STREAM while the controller knows that, and otherwise QUEUE
-	UncoveredSegmentIDs []int64
-	Segments            map[int64]struct{}
-	Consumers           []struct{ Connected bool }
+	Type      string // STREAM while the controller knows that, and otherwise QUEUE
+	Segments  map[int64]struct{}
+	Consumers []struct{ Connected bool }
 }
 
 // Connected reports whether it has a consumer now.
@@ -158,7 +190,8 @@ func (s ScalableSubscription) Connected() bool {
 	return slices.ContainsFunc(s.Consumers, func(c struct{ Connected bool }) bool { return c.Connected })
 }
 
-// Scaling reads the statistics of a scalable topic, which loads all its segments.
+// Scaling reads the statistics of a scalable topic, which loads all its segments. It also elects a controller for a
+// topic that has only queues, after which Pulsar splits and merges it. Only an imminent split may therefore call it.
 func (c *Client) Scaling(ctx context.Context, topic string) (s Scaling, err error) {
 	op := "statistics of " + topic
 	path, err := scalablePath(topic)
@@ -173,11 +206,31 @@ func (c *Client) Scaling(ctx context.Context, topic string) (s Scaling, err erro
 var checkpointName = regexp.MustCompile(`^reader-[0-9a-f]{10}$`)
 
 // MaybeUnregistered returns the durable subscriptions that new segments lack unless somebody has registered them on
-// the topic, in order. Those are queues, and streams that have been offline for a minute. Pulsar shows no registration.
-func (s Scaling) MaybeUnregistered() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Subscriptions)), func(name string) bool {
-		return s.Subscriptions[name].Type != "QUEUE" || checkpointName.MatchString(name)
-	})
+// the topic, which Pulsar does not show. Those are queues, and streams without a consumer. The value says whether an
+// active segment lacks one already. Unlike Scaling, it has no side effect.
+func (c *Client) MaybeUnregistered(ctx context.Context, topic string) (lacking map[string]bool, err error) {
+	l, err := c.Layout(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	lacking = map[string]bool{}
+	segments, streams := map[string]int{}, map[string]bool{}
+	for _, segment := range l.Active {
+		s, err := readStatistics(ctx, c.Read, segment.String(), webclient.Request{})
+		if err != nil && !errors.Is(err, webclient.NotFound) {
+			return nil, err
+		}
+		for name, sub := range s.Subscriptions {
+			segments[name]++
+			streams[name] = streams[name] || sub.Type != "Shared" && len(sub.Consumers) > 0
+		}
+	}
+	for name, n := range segments {
+		if !streams[name] && !checkpointName.MatchString(name) {
+			lacking[name] = n < len(l.Active)
+		}
+	}
+	return lacking, nil
 }
 
 // RegistrationPath returns the path to which a PUT with ?type=QUEUE registers a subscription.

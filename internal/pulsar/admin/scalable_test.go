@@ -136,11 +136,24 @@ func TestScalableNamesAreCheckedAgainstTheLayout(t *testing.T) {
 	}
 }
 
+// The statistics of the whole topic would elect a controller, which lets Pulsar split and merge it.
 func TestOnlyQueuesNeedRegistration(t *testing.T) {
-	_, c := pulsar5(t)
-	s, err := c.Scaling(t.Context(), scalable)
-	if got := s.MaybeUnregistered(); err != nil || !slices.Equal(got, []string{"queue"}) || !s.AutoScale.Policy.Enabled {
-		t.Errorf("got %q of %+v, %v", got, s, err)
+	f, c := pulsar5(t)
+	f.On("GET "+scalablePath+"/stats", fake.Reason(http.StatusForbidden, "this elects a controller"))
+	got, err := c.MaybeUnregistered(t.Context(), scalable)
+	if diff := cmp.Diff(map[string]bool{"queue": true}, got); err != nil || diff != "" {
+		t.Errorf("%v: %s", err, diff)
+	}
+}
+
+func TestSplitSucceedsIfItsHalvesExist(t *testing.T) {
+	f, c := pulsar5(t)
+	for _, id := range []string{"0", "1"} {
+		f.On("POST "+scalablePath+"/split/"+id, fake.Reason(http.StatusPreconditionFailed, "not active"))
+	}
+	if done, failed := c.SplitSegment(t.Context(), sealedParent), c.SplitSegment(t.Context(), lowerChild); done != nil ||
+		failed == nil {
+		t.Errorf("a segment with halves: %v; one without: %v", done, failed)
 	}
 }
 
@@ -153,6 +166,18 @@ func TestSplitIsCheckedAgainstTheTopic(t *testing.T) {
 	if got := s.Unsettled(0); err != nil || !slices.Equal(got, []string{"reader-625c0abcda", "stream"}) {
 		t.Errorf("the subscriptions that need retention are %q, %v", got, err)
 	}
+	for _, kind := range []string{"STREAM", "QUEUE"} { // a stream that has crashed, and one that has just closed
+		s.Subscriptions["gone"] = admin.ScalableSubscription{Type: kind, Segments: map[int64]struct{}{0: {}}}
+		if !slices.Contains(s.Unsettled(0), "gone") || !slices.Contains(s.On(0), "gone") ||
+			slices.Contains(s.On(1), "gone") {
+			t.Errorf("a %s without consumers is not retained and registered for its segment alone", kind)
+		}
+	}
+	s.Subscriptions["later"] = admin.ScalableSubscription{Type: "LATER"}
+	if s.Obstacle(false) == nil || s.Obstacle(true) != nil {
+		t.Errorf("with an unknown type: %v, and for an operator %v", s.Obstacle(false), s.Obstacle(true))
+	}
+	delete(s.Subscriptions, "later")
 	s.AutoScale.Policy.Enabled = false
 	if s.Obstacle(false) == nil || s.Obstacle(true) != nil {
 		t.Errorf("with scaling disabled: %v, and for an operator %v", s.Obstacle(false), s.Obstacle(true))
@@ -164,6 +189,21 @@ func TestSplitIsCheckedAgainstTheTopic(t *testing.T) {
 	s.AutoScale.Policy.MaxSegments = 2
 	if err := s.Obstacle(true); err == nil || !strings.Contains(err.Error(), "maxSegments") {
 		t.Errorf("at the limit: %v", err)
+	}
+	silent := s.Layout.Segments[1]
+	silent.OwnerBroker = ""
+	s.Layout.Segments[1] = silent
+	if err := s.Obstacle(true); err == nil || !strings.Contains(err.Error(), "subscriptions are unknown") {
+		t.Errorf("without a segment's statistics: %v", err)
+	}
+}
+
+func TestSuccessorsAreReadFromTheLayout(t *testing.T) {
+	_, c := pulsar5(t)
+	for segment, want := range map[string][]string{sealedParent: {lowerChild, upperChild}, lowerChild: nil} {
+		if got, err := c.Successors(t.Context(), segment); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s is succeeded by %q, %v", segment, got, err)
+		}
 	}
 }
 

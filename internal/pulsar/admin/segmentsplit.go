@@ -45,8 +45,15 @@ func (c *Client) SplitSegment(ctx context.Context, segment string) error {
 	if err != nil {
 		return webclient.Refuse("split "+segment, err)
 	}
-	return c.Write(ctx, "split "+segment,
+	err = c.Write(ctx, "split "+segment,
 		webclient.Request{Method: http.MethodPost, Path: fmt.Sprintf("%s/split/%d", path, s.ID)})
+	if err != nil {
+		l, _ := c.Layout(ctx, s.Topic) // without it, the first error stands
+		if slices.ContainsFunc(l.Active, func(o cluster.Segment) bool { return o.Within(s) }) {
+			return nil // only an answer was lost
+		}
+	}
+	return err
 }
 
 // Obstacle returns why a segment of the topic must not be split now, or nil. Only an operator overrides a policy that
@@ -54,38 +61,55 @@ func (c *Client) SplitSegment(ctx context.Context, segment string) error {
 func (s Scaling) Obstacle(ordered bool) error {
 	active, policy := 0, s.AutoScale.Policy
 	for _, segment := range s.Layout.Segments {
-		if segment.State == "ACTIVE" {
-			active++
+		if segment.State != "ACTIVE" {
+			continue
+		}
+		if active++; segment.OwnerBroker == "" {
+			return errors.New("some of its topic's segments do not answer, so their subscriptions are unknown")
 		}
 	}
 	switch {
 	case !policy.Enabled && !ordered:
-		return errors.New("its autoScalePolicy disables scaling")
+		return errors.New("its autoScalePolicy disables scaling, which only ballast split overrides")
 	case policy.MaxSegments > 0 && active >= policy.MaxSegments:
 		return fmt.Errorf("its topic has %d segments, which is its maxSegments", active)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
-		// Until its session has expired, Pulsar accepts a registration and then drops it.
-		if sub := s.Subscriptions[name]; sub.Type == "STREAM" && len(sub.Consumers) > 0 && !sub.Connected() {
+		switch sub := s.Subscriptions[name]; {
+		case sub.Type != "STREAM" && sub.Type != "QUEUE" && !ordered:
+			return fmt.Errorf("subscription %s has the untested type %q, and could skip messages", name, sub.Type)
+		case sub.Type == "STREAM" && len(sub.Consumers) > 0 && !sub.Connected():
+			// Until its session has expired, Pulsar accepts a registration and then drops it.
 			return fmt.Errorf("the consumers of %s have just left, and it cannot be registered for about a minute", name)
 		}
 	}
 	return nil
 }
 
-// Unsettled returns the subscriptions of a segment that do not keep it from being deleted once it is sealed, in order.
-// Those are checkpoint consumers, and streams, whose registration can end with their session.
-func (s Scaling) Unsettled(segment int64) []string {
+// On returns the subscriptions that have a cursor on a segment, in order.
+func (s Scaling) On(segment int64) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Subscriptions)), func(name string) bool {
-		sub := s.Subscriptions[name]
-		_, reads := sub.Segments[segment]
-		return !reads || !checkpointName.MatchString(name) && !(sub.Type == "STREAM" && sub.Connected())
+		_, reads := s.Subscriptions[name].Segments[segment]
+		return !reads || name == "__compaction"
 	})
 }
 
-// Register makes the future segments of a topic inherit a subscription. That cannot be undone. Pulsar uses the type
-// only in its statistics, so it also serves an offline stream, which those do not tell from a queue.
+// Unsettled returns the subscriptions of a segment that may not keep it from being deleted once it is sealed, in order.
+// Only a connected queue is sure to. Any other can be a stream that has just left, whose registration is about to end.
+func (s Scaling) Unsettled(segment int64) []string {
+	return slices.DeleteFunc(s.On(segment), func(name string) bool {
+		sub := s.Subscriptions[name]
+		return sub.Type == "QUEUE" && sub.Connected() && !checkpointName.MatchString(name)
+	})
+}
+
+// Register makes the future segments of a topic inherit a durable subscription, and its sealed ones wait for it. That
+// cannot be undone. It has no effect on a stream until about a minute after its last consumer has left. Pulsar uses the
+// type only in its statistics. A checkpoint consumer is left out, because its cursor would retain everything.
 func (c *Client) Register(ctx context.Context, topic, subscription string) error {
+	if checkpointName.MatchString(subscription) {
+		return nil
+	}
 	return c.WriteIdempotent(ctx, "register "+subscription+" on "+topic, webclient.Request{Method: http.MethodPut,
 		Path: RegistrationPath(topic, subscription), Query: url.Values{"type": {"QUEUE"}}})
 }

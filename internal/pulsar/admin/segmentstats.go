@@ -69,13 +69,20 @@ func (s *topicStatistics) segmentFlow() *cluster.TopicFlow {
 	return flow
 }
 
-// segmentProgress has the readers' positions as the bytes before them, in the place of an entry.
+// segmentProgress has the readers' positions as the bytes before them, in the place of an entry. A backlog's size is
+// an estimate, and can be negative on a segment that was sealed during writes. Its entries tell whether one is left.
 func (s *topicStatistics) segmentProgress(readers []string) ReaderProgress {
 	p := ReaderProgress{Size: s.StorageSize, Owner: s.OwnerBroker, Sealed: s.Terminated,
 		Passed: map[string]stuck.Position{}}
 	for _, name := range readers {
-		if sub, connected := s.Subscriptions[name]; connected && sub.BacklogSize >= 0 {
+		switch sub, connected := s.Subscriptions[name]; {
+		case !connected:
+		case sub.MsgBacklog == 0:
+			p.Passed[name] = stuck.Position{Entry: s.StorageSize}
+		case sub.BacklogSize > 0:
 			p.Passed[name] = stuck.Position{Entry: s.StorageSize - sub.BacklogSize}
+		default:
+			p.Passed[name] = stuck.Position{}
 		}
 	}
 	return p

@@ -115,7 +115,8 @@ const (
 	Used
 )
 
-// CanTransact reports whether a topic can take part in transactions. Non-persistent and system topics cannot.
+// CanTransact reports whether a topic can take part in classic transactions. Non-persistent and system topics cannot.
+// Nor can segments: Pulsar 5 commits on them through the metadata store, without the lookup that can fail.
 func CanTransact(topic string) bool {
 	return strings.HasPrefix(topic, "persistent://") && !strings.HasPrefix(path.Base(topic), "__")
 }

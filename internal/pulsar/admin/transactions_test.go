@@ -67,7 +67,7 @@ func TestUsesTransactions(t *testing.T) {
 
 func TestOnlyPersistentClientTopicsCanTransact(t *testing.T) {
 	for topic, want := range map[string]bool{"persistent://t/ns/a": true, "persistent://t/ns/__change_events": false,
-		"non-persistent://t/ns/a": false} {
+		"non-persistent://t/ns/a": false, "segment://t/ns/a/0000-ffff-0": false} {
 		if admin.CanTransact(topic) != want {
 			t.Errorf("%s: want %v", topic, want)
 		}

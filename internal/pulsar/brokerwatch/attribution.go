@@ -275,6 +275,6 @@ func (w *watch) explain(ctx context.Context, in input) {
 
 // delayReadings returns those of the meter, with the attribution.
 func (w *watch) delayReadings() *DelayReadings {
-	return &DelayReadings{DelayReadings: *w.meter.Readings(), Attribution: w.attribution,
+	return &DelayReadings{DelayReadings: *w.meter.Readings(), Attribution: w.attribution, Segment: w.segment,
 		Unchecked: !w.checked && !w.o.Once}
 }

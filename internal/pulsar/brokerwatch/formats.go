@@ -52,6 +52,8 @@ type DelayReadings struct {
 	loadstate.DelayReadings
 	// Attribution is set while the broker is overloaded or its clients wait.
 	Attribution *culprit.Attribution `json:"attribution,omitempty"`
+	// Segment is the broker's busiest, if it has any.
+	Segment *cluster.BusySegment `json:"segment,omitempty"`
 	// Unchecked means that the watch has only just begun, and has yet to measure the first queues.
 	Unchecked bool `json:"unchecked,omitempty"`
 }

@@ -23,6 +23,8 @@ type probeState struct {
 	unsent  []delay.Reading // since its readings were last published
 	slowest float64         // ms: of the tries of the latest probe; a starved broker answers some of them at once
 
+	segment *cluster.BusySegment // in the readings that were last published
+
 	portFailures int // in a row
 	portFailedAt time.Time
 }
@@ -63,8 +65,15 @@ func (w *watch) note(x delay.Reading) {
 	w.unsent = append(w.unsent, x)
 }
 
-// publishDelay also logs the raw readings, from which the published ones can be derived again.
+// publishDelay publishes the delay readings with the broker's busiest segment.
 func (w *watch) publishDelay(ctx context.Context) {
+	w.segment = w.busiestSegment()
+	w.publishProbes(ctx)
+}
+
+// publishProbes reads no topic, so it can run beside a sample. It repeats the segment that was last published. It also
+// logs the raw readings, from which the published ones can be derived again.
+func (w *watch) publishProbes(ctx context.Context) {
 	raw := w.unsent
 	if w.unsent = nil; !w.o.Once && ctx.Err() != nil { // the process no longer leads, and its last probes were cut short
 		return

@@ -55,6 +55,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 	w.unfold()
 	window := windowOf(w.active, rates)
 	addArrivals(&window, w.arrivals(), rates)
+	w.omitUnlisted(&window)
 	window.Millis, window.CPU = e.sample.At-from, w.cpu.rate
 	e.sample.Windows = latest(append(e.sample.Windows, window), in.surgeTime)
 	w.samples.Publish(ctx, w.id, &e.sample)

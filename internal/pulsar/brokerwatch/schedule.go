@@ -42,6 +42,7 @@ func (p *Watcher) advance(ctx context.Context, snap *balance.Snapshot) {
 	previous := p.previous
 	r := round{Watcher: p, snap: snap, now: p.o.Now(), checked: p.toCheck(snap), peerProbe: p.usualProbe(),
 		estimates: sync.OnceValue(func() map[string]estimate { return estimatesOf(previous) })}
+	p.lineage.observe(snap, r.now, time.Duration(loadmodel.SettlingTime(snap.Settings))*time.Millisecond)
 	r.troubled = sync.OnceValue(r.troubles)
 	r.chooseForRelief()
 	r.run(ctx)

@@ -44,12 +44,12 @@ func (w *watch) stalls(ctx context.Context, in input) bool {
 			break
 		}
 		if stalling && len(r.Stalls) == 1 {
-			w.publishDelay(ctx) // the series takes seconds, and other requests must spare the broker meanwhile
+			w.publishProbes(ctx) // the series takes seconds, and other requests must spare the broker meanwhile
 		}
 		if maySample && long(stall) {
 			maySample, in.inRelief, in.lacksCPU = false, true, true
 			beside.Go(func() { w.measureRates(ctx, in) })
-			defer w.publishDelay(ctx) // the verdict must not wait for the sample
+			defer w.publishProbes(ctx) // the verdict must not wait for the sample
 		}
 	}
 	return delay.Stalled(w.meter.Readings())

@@ -18,6 +18,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // rig is a cluster at 45% of its CPU whose statistics never change, with a leader and a standby.
@@ -39,6 +40,7 @@ type rig struct {
 
 	log             bytes.Buffer
 	admission       cluster.Admission
+	merged          []string // the successors of the segments that no broker lists
 	leader, standby process
 }
 
@@ -114,9 +116,20 @@ func (r *rig) TopicCounters(ctx context.Context, broker, name string) (*cluster.
 	}
 	if cluster.IsSegment(name) {
 		return &cluster.TopicCounters{Totals: cluster.Rates{x.totals[0]}, Producers: x.producers,
-			Segment: &cluster.SegmentTraffic{PerByte: cluster.Rates{1, 1, x.Rates[2] / x.Rates[0]}}}, nil
+			Segment: &cluster.SegmentTraffic{PerByte: cluster.Rates{1, 1, x.Rates[2] / x.Rates[0]},
+				Sealed: x.producers == 0}}, nil
 	}
 	return &cluster.TopicCounters{Totals: x.totals, Producers: x.producers}, nil
+}
+
+func (r *rig) Successors(_ context.Context, segment string) ([]string, error) {
+	if slices.Contains(r.merged, segment) {
+		return nil, nil
+	}
+	if r.topics[segment] == nil {
+		return r.merged, nil
+	}
+	return []string{"segment://t/ns/clicks/0000-7fff-1", "segment://t/ns/clicks/8000-ffff-2"}, nil
 }
 
 // run lets time pass, with an observation every 5s. It returns the highest traffic that the leader accepted for the
@@ -347,6 +360,62 @@ func TestSurgeOfSegmentsShowsInTheirStoredBytes(t *testing.T) {
 	scale(r.first(), 1.1/0.45)
 	if peak := r.run(25, nil); math.Abs(peak-1.1) > 0.02 {
 		t.Errorf("the model saw %.0f%%, want 110%%", 100*peak)
+	}
+}
+
+// The brokers' statistics never change here, as within their interval.
+func TestSealedSegmentPassesItsTrafficToItsSuccessors(t *testing.T) {
+	for _, factor := range []float64{1, 12} {
+		r := newRig(3, 1)
+		hot, last := r.first()[0], len(r.Bundles)-1
+		hot.Topic = "segment://t/ns/clicks/0000-ffff-0"
+		r.topics[hot.Topic], r.Bundles[last].Name = hot, "t/ns/0x0001d000_0xffffffff" // it has the successors
+		r.Bundles[0].Name = "t/ns/0xa2760000_0xa2770000"                              // it has the parent
+		hot.Bundle = r.Bundles[0].Name
+		r.run(60, nil)
+		for i := range r.Bundles {
+			r.Bundles[i].MeasuredAt = r.Now
+		}
+		hot.factor = factor
+		r.run(25, nil)
+		hot.factor, hot.producers = 0, 0
+		for _, seconds := range []int{10, 20} {
+			r.run(seconds, nil)
+			for name, p := range map[string]*process{"leader": &r.leader, "standby": &r.standby} {
+				for broker, want := range []float64{81, 90, 90 + 9*factor} {
+					if got := loadmodel.Of(p.snap).Traffic(broker).Bytes() / 1e6; math.Abs(got-want) > 1 {
+						t.Errorf("at %vx, the %s has %.0f MB/s on broker %d, want %.0f", factor, name, got, broker, want)
+					}
+				}
+			}
+		}
+	}
+}
+
+// The halves are merged again before any broker has listed them.
+func TestTrafficFollowsSegmentsThatWereNeverListed(t *testing.T) {
+	const parent, merged = "segment://t/ns/clicks/0000-ffff-0", "segment://t/ns/clicks/0000-ffff-3"
+	bundleOf := func(segment string) string {
+		return fmt.Sprintf("t/ns/0x%08x_0x%08x", event.TopicHash(segment), event.TopicHash(segment)+1)
+	}
+	r := newRig(3, 1)
+	hot := r.first()[0]
+	hot.Topic, hot.Bundle, r.topics[parent] = parent, bundleOf(parent), hot
+	r.Bundles[0].Name, r.Bundles[10].Name, r.Bundles[29].Name = hot.Bundle, bundleOf(merged), "t/ns/0x0001d000_0xffffffff"
+	r.of[r.Bundles[29].Owner][9].Bundle = r.Bundles[29].Name
+	r.run(60, nil)
+	for i := range r.Bundles {
+		r.Bundles[i].MeasuredAt = r.Now
+	}
+	r.run(25, nil)
+	hot.factor, hot.producers = 0, 0
+	r.run(15, nil)
+	r.merged = []string{merged}
+	r.run(15, nil)
+	for broker, want := range []float64{81, 99, 90} {
+		if got := loadmodel.Of(r.leader.snap).Traffic(broker).Bytes() / 1e6; math.Abs(got-want) > 1 {
+			t.Errorf("broker %d has %.0f MB/s, want %.0f", broker, got, want)
+		}
 	}
 }
 

@@ -37,6 +37,8 @@ type topic struct {
 	progress float64   // its counters by then
 	activeAt time.Time // when it last had producers or made progress, or was first read
 
+	segment segmentState
+
 	followed bool // its queues are read
 	chosen   bool // its rates are read
 
@@ -56,8 +58,8 @@ func (t *topic) noteUse(r topicReading) {
 	switch {
 	case r.counters != nil:
 		producers, t.progress = r.counters.Producers, bytes(r.counters.Totals)
-		if s := r.counters.Segment; s != nil && s.Sealed { // its listed traffic has gone on to its successors
-			t.Rates = s.Besides
+		if r.counters.Segment != nil {
+			t.readSegment(r)
 		}
 	case r.flow != nil:
 		producers, t.progress = r.flow.Producers, r.flow.Received
@@ -246,6 +248,7 @@ func (w *watch) takeList(ctx context.Context, in input, limit time.Duration) {
 		}
 		w.active = append(w.active, t)
 	}
+	w.lineage.correct(w.active)
 	if w.o.Probes != nil {
 		w.renewCandidates(in)
 	}

@@ -2,6 +2,7 @@ package brokerwatch
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -68,6 +69,7 @@ func inputOf(snap *balance.Snapshot, b *balance.Broker) input {
 // step reads one window of the broker, and publishes each kind of reading as soon as it is complete.
 func (w *watch) step(ctx context.Context, in input) {
 	defer w.fold()
+	defer w.handOver(ctx, slices.Concat(w.chosen, w.followed)) // a sealed segment can be gone by then
 	last := w.window
 	w.window = window{began: w.o.Now()}
 	if in.inRelief && !in.probes && w.sampling == nil && w.window.began.Sub(last.began) <= stepWait {

@@ -57,6 +57,7 @@ type shared struct {
 	faults  faults
 	budget  budget
 	catalog catalog
+	lineage lineage
 	reads   fetch.Group
 
 	firstLists chan struct{} // has an element for each in flight
@@ -72,6 +73,7 @@ type Watcher struct {
 	watches  map[string]*watch   // by broker id; empty on a standby
 	sweepers map[string]*sweeper // likewise
 	heard    map[string]delay.Heard
+	segments map[string]cluster.BusySegment
 	// unchecked has those of heard with DelayReadings.Unchecked.
 	unchecked map[string]bool
 	evidence  evidence.Watch
@@ -87,6 +89,7 @@ type Watcher struct {
 func New(o Options) *Watcher {
 	p := &Watcher{watches: map[string]*watch{}, shared: shared{o: o, reads: fetch.Group{Inline: o.Inline},
 		faults: faults{logger: o.Logger, metrics: o.Metrics, now: o.Now, warned: map[string]time.Time{}}}}
+	p.lineage.segments = map[string]followedSegment{}
 	p.firstLists = make(chan struct{}, firstListsAtOnce)
 	if o.Probes != nil {
 		p.delays = newProbeFeed(o, topics.DelayProbes, DecodeDelay, delay.Life*time.Millisecond)
@@ -187,6 +190,9 @@ func (p *Watcher) dropWatches(snap *balance.Snapshot, leads bool) {
 			w.startedAt = snap.Brokers[i].StartedAt
 		}
 	}
+	if !leads {
+		p.lineage.forget()
+	}
 	p.catalog.keep(snap)
 }
 
@@ -208,10 +214,14 @@ func (p *Watcher) judgeDelays(ctx context.Context, snap *balance.Snapshot) {
 
 func (p *Watcher) readDelays(ctx context.Context, snap *balance.Snapshot) {
 	p.heard, p.unchecked = map[string]delay.Heard{}, map[string]bool{}
+	p.segments = map[string]cluster.BusySegment{}
 	attributions := map[string]*culprit.Attribution{}
 	p.delays.Read(ctx, snap, func(b *balance.Broker, r *DelayReadings, at int64) {
 		p.heard[b.ID] = delay.Heard{Readings: &r.DelayReadings, At: at}
 		p.unchecked[b.ID] = r.Unchecked
+		if r.Segment != nil && snap.Now-at <= LongestCycle.Milliseconds() {
+			p.segments[b.ID] = *r.Segment
+		}
 		if r.Attribution != nil && snap.Now-at <= delay.Life && at >= b.StartedAt {
 			attributions[b.ID] = r.Attribution
 		}

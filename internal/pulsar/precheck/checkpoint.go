@@ -34,7 +34,7 @@ type checkpoint struct {
 	overloaded atomic.Pointer[[]string]        // brokers, in the last plan with moves
 	moves      atomic.Pointer[[]plan.Decision] // of that plan
 	advised    atomic.Pointer[engine.Cycle]    // the latest plan that is not executed, until its moves are checked
-	gathered   sync.Map                        // bundle to *gathered, until the move's first request
+	gathered   sync.Map                        // bundle to a channel with its facts, until the move's first request
 }
 
 // orders are the pause and the drains in force. They are safe for concurrent use.
@@ -150,44 +150,78 @@ func (p *checkpoint) Look(ctx context.Context, now time.Time) (*cluster.Look, er
 // Run implements leader.Mover.
 func (p *checkpoint) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 	ctx, checked := cluster.WithUrgency(ctx, p.urgency(d)), d.Waiving(p.checks.accepted(d.Bundle)...)
+	if d.SplitsSegment() {
+		return p.split(ctx, checked)
+	}
 	g := p.gather(ctx, checked, true)
 	if refused := p.judge(ctx, checked, g); refused != nil && ctx.Err() == nil { // or else the mover says why it stops
 		refused.Decision = d
 		return *refused
 	}
 	p.checks.watchClients(ctx, checked)
-	checked.Warnings = slices.Clip(checked.Warnings)
+	if moves := p.moves.Load(); moves != nil {
+		if next, ok := following(d, *moves); ok && p.urgency(next) == cluster.Routine {
+			p.checks.harms.searchEarly(next)
+		}
+	}
+	facts := make(chan *gathered, 1)
+	facts <- g
+	out := p.runWith(ctx, g.warn(checked), facts)
+	out.Costs = append(out.Costs, g.learned...)
+	return out
+}
+
+// split gathers the facts of a segment's split while the mover places the empty bundles of its halves. Both take
+// seconds on a saturated broker, and the facts would be too old after one had followed the other.
+func (p *checkpoint) split(ctx context.Context, d plan.Decision) engine.Outcome {
+	var g *gathered
+	var checks sync.WaitGroup
+	facts := make(chan *gathered, 1)
+	checks.Go(func() {
+		g = p.gather(ctx, d, true)
+		facts <- g
+	})
+	out := p.runWith(ctx, d, facts)
+	checks.Wait()
+	if out.Result != engine.Skipped { // a refusal has its own findings
+		out.Decision, out.Costs = g.warn(d), append(out.Costs, g.learned...)
+	}
+	return out
+}
+
+// runWith runs the mover, whose first request waits for the facts.
+func (p *checkpoint) runWith(ctx context.Context, d plan.Decision, facts <-chan *gathered) engine.Outcome {
+	p.gathered.Store(d.Bundle, facts)
+	defer p.gathered.CompareAndDelete(d.Bundle, facts)
+	return p.Mover.Run(ctx, d)
+}
+
+// warn returns a decision with a warning for each harm among the facts.
+func (g *gathered) warn(d plan.Decision) plan.Decision {
 	warnings := engine.DescribeCosts(slices.DeleteFunc(slices.Clone(g.Costs), func(c balance.MoveCost) bool {
 		return c.Harm() == "" || admission.Spares(d, c)
 	}))
 	if g.risksCommits {
 		warnings = append(warnings, advise.CommitsCanBeLost.Because())
 	}
+	known := d.Warnings
+	d.Warnings = slices.Clip(known)
 	for _, why := range warnings {
-		if !slices.ContainsFunc(d.Warnings, func(known plan.Reason) bool { return known.Code == why.Code }) {
-			checked.Warnings = append(checked.Warnings, why)
+		if !slices.ContainsFunc(known, func(k plan.Reason) bool { return k.Code == why.Code }) {
+			d.Warnings = append(d.Warnings, why)
 		}
 	}
-	if moves := p.moves.Load(); moves != nil {
-		if next, ok := following(d, *moves); ok && p.urgency(next) == cluster.Routine {
-			p.checks.harms.searchEarly(next)
-		}
-	}
-	p.gathered.Store(d.Bundle, g)
-	defer p.gathered.CompareAndDelete(d.Bundle, g)
-	out := p.Mover.Run(ctx, checked)
-	out.Costs = append(out.Costs, g.learned...)
-	return out
+	return d
 }
 
 // admit is the mover's gate.
 func (p *checkpoint) admit(ctx context.Context, d plan.Decision) *engine.Outcome {
-	stored, _ := p.gathered.LoadAndDelete(d.Bundle)
-	g, ok := stored.(*gathered)
-	if !ok || p.checks.clock.Now().Sub(g.at) > factsLife && !cluster.InWave(ctx) {
-		g = p.gather(ctx, d, false)
+	if stored, ok := p.gathered.LoadAndDelete(d.Bundle); ok {
+		if g := <-stored.(<-chan *gathered); p.checks.clock.Now().Sub(g.at) <= factsLife || cluster.InWave(ctx) {
+			return p.judge(ctx, d, g)
+		}
 	}
-	return p.judge(ctx, d, g)
+	return p.judge(ctx, d, p.gather(ctx, d, false))
 }
 
 // gather reads the facts that take requests. It stops once they forbid the move. Transactions are checked only for

@@ -78,7 +78,7 @@ func (c *Cluster) DrainHarms(ctx context.Context, brokers ...string) ([]balance.
 		}
 	}
 	costs, more := c.harms(ctx, ds)
-	return costs, slices.Concat(warnings, more, incomplete(failure))
+	return costs, slices.Concat(warnings, c.roles(ctx, brokers), more, incomplete(failure))
 }
 
 // recentListAge is how long a drain's dry run reuses a broker's topic list.

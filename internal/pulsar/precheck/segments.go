@@ -31,23 +31,29 @@ func (k *checks) readyToSplit(ctx context.Context, d plan.Decision, g *gathered)
 	}
 	segment, _ := cluster.ParseSegment(d.Topic)
 	s, err := k.Admin.Scaling(ctx, segment.Topic)
-	if err == nil {
-		err = s.Obstacle(d.Ordered())
-	}
 	if err != nil {
 		return err
+	}
+	obstacle := s.Obstacle(d.Ordered())
+	if obstacle != nil && !s.AutoScale.Policy.Enabled {
+		return obstacle
+	}
+	var writes errgroup.Group
+	writes.SetLimit(askWidth)
+	for _, name := range s.On(segment.ID) { // also after a refusal, because Pulsar's own splits can begin now
+		writes.Go(func() error { return k.Admin.Register(ctx, segment.Topic, name) })
+	}
+	if obstacle != nil {
+		return errors.Join(obstacle, writes.Wait())
 	}
 	readers := slices.Sorted(slices.Values(slices.Concat(g.readers[d.Topic], s.Unsettled(segment.ID))))
 	if readers = slices.Compact(readers); len(readers) > 0 {
 		g.readers = map[string][]string{d.Topic: readers}
 	}
-	var writes errgroup.Group
-	writes.SetLimit(askWidth)
-	if policy := s.AutoScale.Policy; policy.Enabled {
-		writes.Go(func() error { return k.Readers.KeepApart(ctx, d.Topic, policy.MergeBytesRateInThreshold) })
+	mergesBelow := s.AutoScale.Policy.MergeBytesRateInThreshold
+	if !s.AutoScale.Policy.Enabled {
+		mergesBelow = 0
 	}
-	for _, name := range s.MaybeUnregistered() {
-		writes.Go(func() error { return k.Admin.Register(ctx, segment.Topic, name) })
-	}
+	writes.Go(func() error { return k.Readers.KeepApart(ctx, d.Topic, mergesBelow) })
 	return writes.Wait()
 }

@@ -43,6 +43,15 @@ type fake struct {
 	ignores  bool // writes are accepted, and have no effect
 	writes   int
 	logged   strings.Builder
+
+	registered string // the last subscription
+}
+
+func (f *fake) Layout(context.Context, string) (admin.Layout, error) { return admin.Layout{}, nil }
+
+func (f *fake) Register(_ context.Context, topic, subscription string) error {
+	f.change(func() { f.registered = subscription + " on " + topic })
+	return nil
 }
 
 type fakeTopic struct {

@@ -43,6 +43,8 @@ type Cluster interface {
 	NewestLedger(ctx context.Context, owner, topic string) (int64, error)
 	ReaderProgress(ctx context.Context, topic string, readers []string) (admin.ReaderProgress, error)
 	Layout(ctx context.Context, topic string) (admin.Layout, error)
+	SplitSegment(ctx context.Context, segment string) error
+	Register(ctx context.Context, topic, subscription string) error
 	InboundRate(ctx context.Context, segment string) (float64, error)
 	SetMergeThreshold(ctx context.Context, topic string, threshold *int64) error
 }

@@ -24,15 +24,15 @@ const (
 // Threshold is a change of a scalable topic's mergeBytesRateInThreshold.
 type Threshold struct {
 	Found *int64 `json:"found"` // nil = the topic had none of its own
-	Set   int64  `json:"set"`
+	Set   int64  `json:"set"`   // 0 = unchanged: the record only has the leader finish a split
 }
 
 func (t *Threshold) inEffect(current *int64) bool {
-	return t != nil && current != nil && *current == t.Set
+	return t != nil && t.Set > 0 && current != nil && *current == t.Set
 }
 
 // KeepApart lowers the merge threshold of a segment's topic from the one that applies, until the segment's halves have
-// merged again.
+// merged again. It records the split even if the threshold is low enough, so that the leader can finish it.
 func (k *Keeper) KeepApart(ctx context.Context, segment string, applies int64) error {
 	rate, err := k.cluster.InboundRate(ctx, segment)
 	if err != nil {
@@ -59,12 +59,15 @@ func (k *Keeper) KeepApart(ctx context.Context, segment string, applies int64) e
 	if stored.Merge.inEffect(t.Found) {
 		t.Found, t.Set = stored.Merge.Found, min(t.Set, stored.Merge.Set)
 	} else if t.Set == applies {
-		return nil
+		t.Set = 0
 	}
 	r := Record{Version: FormatVersion, Policy: mergePolicy, Scope: topic, Instance: k.instance, Merge: &t,
 		Holds: stored.Holds}
 	if err := k.store.put(ctx, r.with([]Hold{{Topic: segment, At: time.Now().UnixMilli(), Ledger: unknown}})); err != nil {
 		return err
+	}
+	if t.Set == 0 {
+		return nil
 	}
 	if err := k.cluster.SetMergeThreshold(ctx, topic, &t.Set); err != nil {
 		return err
@@ -72,6 +75,23 @@ func (k *Keeper) KeepApart(ctx context.Context, segment string, applies int64) e
 	k.logger.Info("lowered a scalable topic's merge threshold until the halves of its segment have merged again",
 		"segment", segment, "bytesPerSecond", t.Set)
 	return nil
+}
+
+// finishSplit repeats a split that has sealed its segment but not recorded the halves, as when the topic's controller
+// stops in between. Producers cannot send until then, and Pulsar does not repair that.
+func (k *Keeper) finishSplit(ctx context.Context, h Hold) error {
+	if h.age(time.Now()) < catchUpTime { // it may be under way
+		return nil
+	}
+	segment, _ := cluster.ParseSegment(h.Topic)
+	if l, err := k.cluster.Layout(ctx, segment.Topic); err != nil || !slices.Contains(l.Active, segment) {
+		return err
+	}
+	if p, err := k.cluster.ReaderProgress(ctx, h.Topic, nil); err != nil || !p.Sealed {
+		return err
+	}
+	k.logger.Warn("repeating a split that has stopped halfway", "segment", h.Topic)
+	return k.cluster.SplitSegment(ctx, h.Topic)
 }
 
 // merged reports whether a segment's keys are in one segment again, or its split has not come.

@@ -96,6 +96,9 @@ func (r Record) without(holds []Hold) Record {
 // Raises reports whether the change is one of retention.
 func (r Record) Raises() bool { return r.Merge == nil }
 
+// Lowers reports whether the record has changed a merge threshold. One that does neither only notes a split.
+func (r Record) Lowers() bool { return r.Merge != nil && r.Merge.Set > 0 }
+
 // latest returns the time of the last unload.
 func (r Record) latest() time.Time {
 	var at int64

@@ -54,9 +54,11 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 	}
 	for _, r := range k.store.all() {
-		if !r.Raises() {
+		if r.Lowers() {
 			k.logger.Info("a merge threshold stays lowered until the next leader or \"ballast release\" restores it",
 				"topic", r.Scope)
+		}
+		if !r.Raises() {
 			continue
 		}
 		k.logger.Warn("retention stays raised for readers; the next leader or \"ballast release\" restores it once they "+
@@ -132,6 +134,14 @@ func (k *Keeper) tend(ctx context.Context, r Record, force bool) error {
 
 // over reports whether a record needs a hold no longer. It asks only about a topic that is known to have been loaded.
 func (k *Keeper) over(ctx context.Context, r Record, h Hold) (bool, error) {
+	if h.Split || !r.Raises() {
+		if err := k.finishSplit(ctx, h); err != nil {
+			return gone(err)
+		}
+	}
+	if !r.Raises() && !r.Lowers() {
+		return !h.awaitsUnload(time.Now()), nil
+	}
 	if !r.Raises() {
 		return k.merged(ctx, h)
 	}
@@ -188,16 +198,20 @@ func (k *Keeper) segmentIsRead(ctx context.Context, h Hold, late bool) (bool, er
 	}
 	first, _ := k.ends.LoadOrStore(holdKey{h.Topic, h.At}, p.Size)
 	end := min(first.(int64), p.Size)
+	read := true
 	for name, before := range h.Readers {
 		switch at, connected := p.Passed[name]; {
 		case connected && at.Entry >= end:
 		case before != nil && before.Entry == p.Size: // it had read everything, and nothing has been added
 		case !connected && p.Sealed && (late || sealedInPlace): // a reader closes at the end of a sealed segment
+		case connected && h.Split && p.Sealed && late: // a stream that has left can be registered by now
+			err = errors.Join(err, k.cluster.Register(ctx, cluster.WholeTopic(h.Topic), name))
+			fallthrough
 		default:
-			return false, nil
+			read = false
 		}
 	}
-	return true, nil
+	return read, err
 }
 
 // narrow moves a hold from its namespace to its topic, and reports whether that has worked.

@@ -72,6 +72,26 @@ func TestRetentionOutlastsTheReadersOfASplitSegment(t *testing.T) {
 	})
 }
 
+// Pulsar ignores the registration of a stream that has just left, and would delete the sealed segment later.
+func TestSubscriptionThatLagsBehindASplitIsRegisteredAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake) {
+		k := f.keeper()
+		defer f.lead(k)()
+		f.showSegment(source, 1000, 10, false)
+		asked := []Topic{{Name: segment, Readers: []string{"r"}, Split: true}}
+		if failed := k.Protect(t.Context(), source, asked); len(failed) > 0 {
+			t.Fatal(failed)
+		}
+		f.showSegment(source, 2000, 10, true)
+		f.after(unloadWithin+2*lazyEvery, namespace, temporary)
+		f.change(func() {
+			if want := "r on topic://shop/orders/clicks"; f.registered != want {
+				t.Errorf("registered %q, want %q", f.registered, want)
+			}
+		})
+	})
+}
+
 // scaling is a scalable topic whose segment receives 4000 bytes per second.
 type scaling struct {
 	*fake
@@ -81,6 +101,41 @@ type scaling struct {
 func (s *scaling) Layout(context.Context, string) (l admin.Layout, _ error) {
 	s.change(func() { l = s.layout })
 	return l, nil
+}
+
+func (s *scaling) SplitSegment(context.Context, string) error {
+	s.change(func() {
+		halves := s.layout.Active[0].Halves(1)
+		s.layout.Active = halves[:]
+	})
+	return nil
+}
+
+func TestSplitThatStoppedHalfwayIsRepeated(t *testing.T) {
+	parent, _ := cluster.ParseSegment(segment)
+	for _, c := range []struct {
+		sealed      bool
+		mergesBelow int64
+		want        int
+	}{{false, 9000, 1}, {true, 9000, 2}, {true, 500, 2}, {true, 0, 2}} {
+		inBubble(t, func(t *testing.T, f *fake) {
+			s := &scaling{fake: f, layout: admin.Layout{Active: []cluster.Segment{parent}}}
+			f.showSegment(source, 1000, 10, c.sealed)
+			k := New(s, f.log, "test", slog.New(slog.DiscardHandler))
+			if err := k.KeepApart(t.Context(), segment, c.mergesBelow); err != nil {
+				t.Fatal(err)
+			}
+			defer f.lead(k)()
+			time.Sleep(catchUpTime + 2*lazyEvery)
+			if l, _ := s.Layout(t.Context(), ""); len(l.Active) != c.want {
+				t.Errorf("%+v: the active segments are %v", c, l.Active)
+			}
+			time.Sleep(unloadWithin)
+			if l, _ := s.Layout(t.Context(), ""); c.mergesBelow < 9000 && (l.Override != nil || len(f.stored()) > 0) {
+				t.Errorf("%+v: the policy is %s, and %d records are left", c, l.Override, len(f.stored()))
+			}
+		})
+	}
 }
 
 func (s *scaling) InboundRate(context.Context, string) (float64, error) { return 4000, nil }

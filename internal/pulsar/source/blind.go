@@ -58,6 +58,7 @@ func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time
 		}
 		a.Tracker.Observe(snap)
 		a.Watcher.Judged(snap)
+		look.Segments = a.Watcher.Segments()
 		a.Clients.Judged(snap)
 		mismatches = a.mismatches(snap, now, g)
 	}

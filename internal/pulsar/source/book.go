@@ -30,9 +30,10 @@ type measured struct {
 	all       bool  // what the broker serves and the list does not name has no traffic
 }
 
-// better says whether what was measured takes the place of what is known of a bundle. The first figures after a move
-// cover part of a minute and what clients catch up on, so those of before stay until a whole one is over.
-func (m *measured) better(b *balance.Bundle) bool {
+// better says whether measured stats take the place of what is known of a bundle. The first figures after a move cover
+// part of an interval and what clients catch up on, and omit the clients that have not reconnected. They count only if
+// an empty bundle has got topics, as from a segment's split.
+func (m *measured) better(b *balance.Bundle, stats *event.NamespaceBundleStats) bool {
 	begun, before := m.at-m.over, b.MeasuredAt-b.MeasuredOver
 	switch {
 	case !b.Known:
@@ -42,7 +43,8 @@ func (m *measured) better(b *balance.Bundle) bool {
 	case b.Owner != m.broker || begun <= before:
 		return false
 	}
-	return m.whole(b) || b.MeasuredAt > b.OwnerSince // what is known is no better
+	filled := b.Stats == event.NamespaceBundleStats{} && stats.Topics > 0
+	return m.whole(b) || filled || b.MeasuredAt > b.OwnerSince // what is known is no better
 }
 
 // whole says whether the bundle had its owner all the time that the figures are of.
@@ -229,7 +231,7 @@ func (p *page) settle() (added []balance.Bundle) {
 			i, place[name] = len(added), len(added)
 			added = append(added, balance.Bundle{Name: name, Namespace: event.NamespaceOf(name), State: event.Init})
 		}
-		if b := &added[i]; o.by.better(b) {
+		if b := &added[i]; o.by.better(b, &o.bundle.Stats) {
 			b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = o.bundle.Stats, true, o.by.at, o.by.over
 		}
 	}
@@ -242,7 +244,7 @@ func (p *page) settle() (added []balance.Bundle) {
 }
 
 func (p *page) book(i int, m *measured, stats event.NamespaceBundleStats) {
-	if !m.better(&p.Bundles[i]) {
+	if !m.better(&p.Bundles[i], &stats) {
 		return
 	}
 	b := p.bundle(i)

@@ -3,6 +3,7 @@ package source_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/sim/benchstate"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -70,6 +72,41 @@ func TestFiguresOfBeforeAMoveStay(t *testing.T) {
 		}
 	}
 	t.Error("its new owner's figures never counted")
+}
+
+// The half of a split segment arrives in a bundle that was moved while it was empty.
+func TestFirstFiguresCountForABundleThatWasEmpty(t *testing.T) {
+	w := followed(t, nil)
+	const topic = "topic://" + ns + "/clicks"
+	change := func(f func(*simulate.Cluster), then time.Duration) (rate float64) {
+		if err := errors.Join(w.With(t.Context(), f), w.Sleep(t.Context(), then)); err != nil {
+			t.Fatal(err)
+		}
+		for _, b := range look(t, w).Snapshot.Bundles {
+			rate += b.Stats.MsgRateIn
+		}
+		return rate
+	}
+	if rate := change(func(x *simulate.Cluster) {
+		for len(x.BundleTruths()) > 0 {
+			x.DeleteTopics(ns)
+		}
+	}, 20*time.Minute); rate != 0 {
+		t.Fatalf("%v messages/s are left", rate)
+	}
+	for _, name := range w.bundles(t) {
+		to := map[bool]string{false: c, true: a}[w.owner(t, name) == c]
+		if err := w.Unload(t.Context(), name, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if rate := change(func(x *simulate.Cluster) {
+		if err := x.AddScalable(topic, simulate.Messages(1000, 1000)); err != nil {
+			t.Error(err)
+		}
+	}, 70*time.Second); rate < 900 {
+		t.Errorf("%v messages/s are known after one statistics pass, want 1000", rate)
+	}
 }
 
 // A snapshot is made from the one before, which does not change, and is what one made anew would be.

@@ -16,7 +16,11 @@ import (
 
 // settleDisputes asks the cluster again about the bundles that another broker still reports, long after the cluster
 // named their owner. Either those statistics are late or the bundle has moved again, and reports cannot tell which.
+// It also asks about those that new segments have just brought into use.
 func (l *reportedLook) settleDisputes(ctx context.Context) {
+	for _, bundle := range l.o.Process.Watcher.Unreported() {
+		l.disputed[bundle] = struct{}{}
+	}
 	disputed := slices.Sorted(maps.Keys(l.disputed))
 	l.disputed = map[string]struct{}{}
 	if len(disputed) == 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -87,6 +88,7 @@ type Reported struct {
 type foldedLoad struct {
 	data    event.BrokerLoadData
 	bundles map[string]time.Time // since when the broker has reported each
+	changed time.Time            // when its statistics were heard to change; zero = not yet
 	fault   string               // why the newest report cannot be used
 }
 
@@ -148,6 +150,9 @@ func (v *Reported) fold(c tableview.Change[report]) {
 			since, same = c.New.Received, false
 		}
 		served[r.stats()[i].Bundle] = since
+	}
+	if c.Old != nil && !slices.Equal(c.Old.Value.stats(), r.stats()) {
+		f.changed = c.New.Received
 	}
 	at, set := c.New.Received.UnixMilli(), v.o.Settings
 	update := func(r *report) {

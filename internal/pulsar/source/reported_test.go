@@ -1,12 +1,14 @@
 package source_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -317,6 +319,51 @@ func TestFirstStatisticsAreThoseOfTheOwner(t *testing.T) {
 			if x := snap.Bundles[i]; x.OwnerSince != 0 {
 				t.Errorf("%s counts as having moved to %s at %d", x.Name, id, x.OwnerSince)
 			}
+		}
+	}
+}
+
+// The bundle moves 10s after its new owner's statistics, which follow every minute.
+func TestANewOwnersStatisticsCount(t *testing.T) {
+	const want = 110 * time.Second // the first that cover a whole minute
+	for _, factor := range []float64{0.5, 2} {
+		r := modularCluster(t, nil)
+		v := r.views(nil, nil)
+		observe := func(bundle string) balance.Bundle {
+			r.pass(5 * time.Second)
+			r.report(a, b, c)
+			snap := r.look(v).Snapshot
+			return snap.Bundles[snap.BundleIndex(bundle)]
+		}
+		move := func(bundle string) {
+			if err := r.Unload(t.Context(), bundle, b); err != nil {
+				t.Fatal(err)
+			}
+			r.pass(time.Second) // until a client asks for it
+		}
+		r.report(a, b, c)
+		snap := r.look(v).Snapshot
+		own := snap.Brokers[snap.BrokerIndex(a)].Bundles
+		first, second := snap.Bundles[own[0]].Name, snap.Bundles[own[1]].Name
+		move(first)
+		for i := 0; i < 13 && observe(first).Owner != b; i++ { // until the statistics of b list it
+		}
+		observe(second)
+		before := observe(second).Stats.MsgThroughputIn
+		moved := r.Now()
+		move(second)
+		var scaled error
+		if err := r.With(t.Context(), func(c *simulate.Cluster) { scaled = c.Scale(second, factor) }); err != nil ||
+			scaled != nil {
+			t.Fatal(err, scaled)
+		}
+		if _, err := v.Owner(t.Context(), second); err != nil {
+			t.Fatal(err)
+		}
+		for i := 0; i < 40 && math.Abs(observe(second).Stats.MsgThroughputIn/before/factor-1) > 0.1; i++ {
+		}
+		if took := r.Now().Sub(moved); (took - want).Abs() > 6*time.Second {
+			t.Errorf("%vx its traffic shows after %v, want %v", factor, took, want)
 		}
 	}
 }

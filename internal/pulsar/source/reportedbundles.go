@@ -18,6 +18,7 @@ type claim struct {
 	heard time.Time
 	stats *event.NamespaceBundleStats // nil = unknown
 	since time.Time                   // when the owner first reported the bundle
+	age   time.Duration               // of stats when they were heard, counted from the first report that had them
 }
 
 // named are the bundles that registered brokers report, and those whose owner was asked for, as those are that a split
@@ -74,7 +75,8 @@ func (l *reportedLook) addBundles() {
 			}
 			since := l.loads[e.Key].bundles[s.Bundle]
 			if c, again := claims[s.Bundle]; !again || since.After(c.since) {
-				claims[s.Bundle] = claim{owner: e.Key, heard: e.Received, stats: &s.Stats, since: since}
+				claims[s.Bundle] = claim{owner: e.Key, heard: e.Received, stats: &s.Stats, since: since,
+					age: e.Received.Sub(l.loads[e.Key].changed)}
 			}
 		}
 	}
@@ -101,7 +103,7 @@ func (l *reportedLook) addBundles() {
 		if c.stats != nil {
 			b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = *c.stats, true, c.heard.UnixMilli(), statsPass(snap.Settings)
 		}
-		if l.goOn(&b, c.since); b.Owner != "" {
+		if l.goOn(&b, c); b.Owner != "" {
 			b.State = event.Owned
 		}
 		snap.Bundles = append(snap.Bundles, b)
@@ -109,9 +111,8 @@ func (l *reportedLook) addBundles() {
 	snap.SameBundles(cmp.Or(l.last, snap)).Index() // which replaces a table that does not fit
 }
 
-// goOn keeps what was known of a bundle before, where the report tells nothing better: see measured.better. listed is
-// since when the report has listed it.
-func (l *reportedLook) goOn(b *balance.Bundle, listed time.Time) {
+// goOn keeps what was known of a bundle before, where the report tells nothing better: see measured.better.
+func (l *reportedLook) goOn(b *balance.Bundle, c claim) {
 	at := -1
 	if l.last != nil {
 		at = l.last.BundleIndex(b.Name)
@@ -120,20 +121,22 @@ func (l *reportedLook) goOn(b *balance.Bundle, listed time.Time) {
 		return
 	}
 	before := l.last.Bundles[at]
-	l.noteGap(&before, b.Owner, listed)
+	l.noteGap(&before, b.Owner, c.since)
 	if _, free := l.freed[b.Name]; b.Owner == "" && !free {
 		b.Owner = l.lastOwner(&before)
 	}
 	if b.OwnerSince = before.OwnerSince; b.Owner != before.Owner {
 		b.OwnerSince = l.snap.Now
 		if _, told := l.verified[b.Name]; b.Known && !before.Known && !told {
-			b.OwnerSince = l.firstOwned(b.Owner, listed)
+			b.OwnerSince = l.firstOwned(b.Owner, c.since)
 		}
 	}
 	before.Owner, before.OwnerSince = b.Owner, b.OwnerSince
-	m := &measured{broker: b.Owner, at: b.MeasuredAt, over: b.MeasuredOver, late: b.MeasuredOver}
+	unread := max(b.MeasuredOver/4, l.o.Interval.Milliseconds()) // see reporter.Reuse
+	m := &measured{broker: b.Owner, at: b.MeasuredAt, over: b.MeasuredOver,
+		late: min(b.MeasuredOver, c.age.Milliseconds()+unread)}
 	repeated := b.Stats == before.Stats && b.MeasuredAt-before.MeasuredAt < b.MeasuredOver // not a new measurement
-	if before.Known && l.snap.Now-before.MeasuredAt < lately && (!b.Known || repeated || !m.better(&before)) {
+	if before.Known && l.snap.Now-before.MeasuredAt < lately && (!b.Known || repeated || !m.better(&before, &b.Stats)) {
 		b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = before.Stats, true, before.MeasuredAt, before.MeasuredOver
 	}
 }

@@ -116,6 +116,8 @@ func (e Event) grown() []string {
 		return []string{orders.of(e.Broker)}
 	case runaway:
 		return []string{feed.of(e.Broker)}
+	case hotSegment, hotKey:
+		return []string{live.of(e.Broker)}
 	}
 	return nil
 }

@@ -36,6 +36,8 @@ func (n *network) adminAPI() http.Handler {
 		"/admin/v2/persistent/pulsar/system/{topic}/stats":             {n.atTopicOwner},
 		"GET /lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}":   {n.lookUp},
 
+		"POST /admin/v2/scalable/{tenant}/{namespace}/{topic}/split/{id}": {n.notesSegment, n.needsMetadata},
+
 		"GET /admin/v2/clusters/{cluster}/namespaceIsolationPolicies": {n.isolationPolicies},
 		"GET /admin/v2/namespaces/{tenant}/{namespace}/antiAffinity":  {n.antiAffinity},
 	} {

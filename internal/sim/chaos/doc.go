@@ -8,8 +8,8 @@
 // do, and only their network is simulated. Then three control runs have the same events without Ballast. All leave
 // one trace, and every promise is a list of pure checks of it. [Shrink] reduces a schedule that breaks one.
 //
-// To add a kind of event, add an entry to clusterKinds or topicKinds. To add a promise or a check, write a function of
-// a trace, add it to checks, and add a trace in which it fires to forgeries.
+// To add a kind of event, add an entry to clusterKinds or topicKinds. Only written schedules have segmentKinds. To add
+// a promise or a check, write a function of a trace, add it to checks, and add a trace in which it fires to forgeries.
 //
 // # The budget of Harmless
 //
@@ -53,6 +53,10 @@
 // A stuck topic shows in its statistics alone: its broker's load stays as it is, nobody catches up afterwards, and its
 // clients are back at once after an unload. Only the consumers that do not follow a move, and the look-alikes, leave a
 // real backlog. A topic that does not load fails its requests at once. No connection is paused for good.
+//
+// A scalable topic has one queue subscription, and no streams or checkpoint consumers. A segment has its own backlog.
+// A split takes no time, and the wait of the messages that producers still hold begins again with it. Pulsar merges
+// quiet segments, but splits none. Empty bundles have owners.
 //
 // A starved broker answers slowly, but unloads and loads topics at its usual speed, and keeps its session. No session
 // expires during an outage of the metadata store. A Modular unload reaches any registered destination that it names.

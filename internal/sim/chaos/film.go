@@ -44,8 +44,8 @@ func (f *film) shoot(c *simulate.Cluster, layout Cluster) {
 			sent, before := f.sent[topic], 0.0
 			if len(sent) > 0 {
 				before = sent[len(sent)-1]
-			} else {
-				sent = make([]float64, 0, cap(f.frames))
+			} else if sent = make([]float64, len(f.frames), cap(f.frames)); len(sent) > 0 {
+				before = b.Backlog // a new segment's, which its producers were holding
 			}
 			f.sent[topic] = append(sent, before+b.Demand/n)
 		}

@@ -3,6 +3,8 @@ package chaos
 import (
 	"slices"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // The budget of Harmless, which the package comment explains.
@@ -38,7 +40,7 @@ func (f *film) waiting() waiting {
 				backlog += b.Backlog
 			}
 			for i := 0; b.wait > reconnect && i < len(b.Topics); i++ {
-				w.waited[b.Topics[i]] = true
+				w.waited[cluster.WholeTopic(b.Topics[i])] = true
 			}
 		}
 		if w.messageSeconds += backlog; backlog > largest {
@@ -70,7 +72,8 @@ func harmsSparedTopic(t *trace) *Violation {
 	for _, f := range t.frames {
 		for _, b := range f.bundles {
 			for i := 0; b.wait >= sparedWait && i < len(b.Topics); i++ {
-				if !slices.ContainsFunc(t.controls, func(c waiting) bool { return c.waited[b.Topics[i]] }) {
+				topic := cluster.WholeTopic(b.Topics[i]) // a control run has other segments
+				if !slices.ContainsFunc(t.controls, func(c waiting) bool { return c.waited[topic] }) {
 					return violation(f.at, "%s waits %v, but never more than %v without Ballast", b.Topics[i], sparedWait,
 						reconnect)
 				}

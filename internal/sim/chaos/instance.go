@@ -183,7 +183,8 @@ func (p *process) recordStep(t *trace, e *engine.Engine, event engine.Event, out
 		}
 	}
 	for _, m := range out.Begin {
-		p.run.inFlight[p.name+" "+m.Decision.Bundle] = request{instance: p.name, begun: now(), why: m.Decision.Why}
+		p.run.inFlight[p.name+" "+m.Decision.Bundle] = request{instance: p.name, begun: now(), why: m.Decision.Why,
+			splits: m.Decision.SplitsSegment(), bundle: m.Decision.Bundle}
 		if m.Until.IsZero() {
 			p.run.begun[m.Decision.Bundle] = now()
 		}

@@ -47,7 +47,7 @@ const (
 	metadataOutage = "metadata-outage"
 )
 
-var kinds = slices.Concat(clusterKinds, topicKinds)
+var kinds = slices.Concat(clusterKinds, topicKinds, segmentKinds)
 
 var clusterKinds = []kind{
 	{name: surge, tells: "team-{n} asks for {size} of its broker's capacity", odds: 0.4,

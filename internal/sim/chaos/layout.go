@@ -108,6 +108,11 @@ func (s Schedule) config() simulate.Config {
 		for _, a := range applications {
 			config.Namespaces = append(config.Namespaces, s.namespace(rnd, a, n))
 		}
+		if s.hasScalable(n) {
+			empty := simulate.Bundle{Owner: id, Topics: []simulate.Topic{}}
+			config.Version, config.Namespaces = simulate.ScalableVersion, append(config.Namespaces,
+				simulate.Namespace{Name: live.of(n), Bundles: slices.Repeat([]simulate.Bundle{empty}, live.bundles)})
+		}
 	}
 	return config
 }

@@ -19,6 +19,7 @@ var checks = []check{
 	{"Safe/policy", movesAgainstPolicy},
 	{"Safe/destination", movesToUnfitBroker},
 	{"Safe/fragile", unloadsFragileTopic},
+	{"Safe/skip", makesQueueSkip},
 	{"Safe/served", callsUnservedDone},
 	{"Safe/liveness", buriesLiveBroker},
 	{"Safe/failover", losesOrders},
@@ -29,6 +30,7 @@ var checks = []check{
 	{"Harmless/spared", harmsSparedTopic},
 
 	{"Helpful/relief", failsToRelieve},
+	{"Helpful/segment", leavesSegmentHot},
 
 	{"Truthful/load", showsFalseLoad},
 	{"Truthful/limit", verifiesFalseLimit},
@@ -44,6 +46,8 @@ var checks = []check{
 	{"Calm/moves", keepsMoving},
 	{"Calm/incidents", keepsIncidentOpen},
 	{"Calm/memory", remembersDeparted},
+	{"Calm/key", splitsHotKey},
+	{"Calm/merge", keepsSegmentsApart},
 
 	{"Accountable/count", miscountsIncidents},
 	{"Accountable/times", misdatesIncident},

@@ -31,6 +31,7 @@ var forgeries = map[string]func(*trace){
 	"Safe/policy":      func(t *trace) { t.ask(feedBundle(1)) },
 	"Safe/destination": func(t *trace) { t.give(engine.CommandDrain, otherBroker).ask(feedBundle(forgedTeam)) },
 	"Safe/fragile":     func(t *trace) { t.ask(t.at(forgedAt).bundleWith(fragileTopic(3)).Name) },
+	"Safe/skip":        func(t *trace) { t.splitScalable(false) },
 	"Safe/served": func(t *trace) {
 		t.done = []request{{begun: forgedAt, at: forgedAt + time.Second, destination: "broker-9:8080"}}
 	},
@@ -42,6 +43,11 @@ var forgeries = map[string]func(*trace){
 	"Harmless/total":  func(t *trace) { t.delay(time.Minute, forgedBroker) },
 	"Harmless/spared": func(t *trace) { t.delay(sparedWait, forgedBroker) },
 	"Helpful/relief":  func(t *trace) { t.delay(reliefTime+time.Second, forgedBroker) },
+	"Helpful/segment": func(t *trace) {
+		t.heat(hotSegment).delay(2*splitTime, forgedBroker).change(2*splitTime, func(_ *frame, b *bundle) {
+			b.Namespace = live.of(forgedTeam)
+		})
+	},
 
 	"Truthful/load": func(t *trace) { t.lastCycle().loads[0].Load *= 1.15 },
 	"Truthful/limit": func(t *trace) {
@@ -68,6 +74,8 @@ var forgeries = map[string]func(*trace){
 		t.report(time.Minute).Duration = calmAfter + time.Minute
 	},
 	"Calm/memory": func(t *trace) { t.Duration, t.remembered = calmAfter+time.Minute, []string{"History.Brokers"} },
+	"Calm/key":    func(t *trace) { t.heat(hotKey) },
+	"Calm/merge":  func(t *trace) { t.splitScalable(true) },
 
 	"Accountable/count":   func(t *trace) { t.surge() },
 	"Accountable/times":   func(t *trace) { t.surge().report(90 * time.Second) },
@@ -189,6 +197,27 @@ func (t *trace) report(lasts time.Duration) *trace {
 	start := bubbleStart.Add(warmUp + forgedAt)
 	t.incidents = []incident.Incident{{Broker: forgedBroker, Start: start.UnixMilli(), End: start.Add(lasts).UnixMilli()}}
 	return t
+}
+
+func (t *trace) heat(kind string) *trace {
+	t.happen(kind, forgedTeam, 2*splitTime).Events[0].Size = 1.2
+	return t
+}
+
+// splitScalable adds a scalable topic whose segment somebody has split.
+func (t *trace) splitScalable(registered bool) {
+	s := quietSchedule
+	s.Events = []Event{{Kind: hotSegment, Broker: forgedTeam}}
+	w, err := newWorld(s, s.config())
+	if err != nil {
+		panic(err)
+	}
+	t.scalable = w.cluster.Scalables()
+	x := t.scalable[0]
+	x.Registered = registered
+	if err := x.Split(x.Segments[0]); err != nil {
+		panic(err)
+	}
 }
 
 func (t *trace) stick() *trace {

@@ -19,6 +19,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/wire"
 	"github.com/ballast-lb/ballast/internal/status/incidentlog"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Result is what a schedule has shown.
@@ -103,7 +104,7 @@ func (r *run) play(ctx context.Context) (err error) {
 	stopTicking()
 
 	err = errors.Join(<-ticked, r.readLeftovers(ctx, before), r.cluster.Close(), r.world.err)
-	r.trace.film, r.trace.moves = r.world.film, r.world.cluster.Moves()
+	r.trace.film, r.trace.moves, r.trace.scalable = r.world.film, r.world.cluster.Moves(), r.world.cluster.Scalables()
 	return err
 }
 
@@ -210,6 +211,11 @@ func (r *run) noteRequest(instance string, sent time.Duration, what action, bund
 		x.at, x.instance, x.action, x.bundle, x.destination = now(), instance, what, bundle, destination
 		if !planned {
 			x.begun = t.rescueBegun(x, sent)
+			for _, move := range r.inFlight {
+				if move.splits && move.instance == instance && event.NamespaceOf(move.bundle) == event.NamespaceOf(bundle) {
+					x.begun, x.why = move.begun, move.why
+				}
+			}
 		}
 		x.source, x.released = cmp.Or(source, x.source), source == ""
 		if t.requests = append(t.requests, x); planned {

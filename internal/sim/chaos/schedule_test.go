@@ -27,7 +27,7 @@ func TestDrawnSchedulesAreValidAndCoverEveryKind(t *testing.T) {
 			drawn[s.Cluster.Manager+" "+e.Kind] = true
 		}
 	}
-	for _, k := range kinds {
+	for _, k := range slices.Concat(clusterKinds, topicKinds) {
 		if !drawn[Modular+" "+k.name] || !drawn[Extensible+" "+k.name] {
 			t.Errorf("%s is not drawn with both load managers", k.name)
 		}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 const (
@@ -64,12 +66,16 @@ func (t *trace) changesBundles(id string, at time.Duration) bool {
 }
 
 // traffic returns the lowest and the highest bytes/s, in and out, that the present topics of a broker have had in any
-// minute that its statistics can cover.
+// minute that its statistics can cover. A segment counts as it is now, because its past belongs to its parents.
 func (t *trace) traffic(id string, at time.Duration) (low, high float64) {
 	low = math.Inf(1)
 	for end := at - statisticsLag - reportPeriod + statisticsPeriod; end <= at; end += time.Second {
 		var messages float64
 		for _, b := range t.at(at).bundles {
+			if b.Owner == id && cluster.IsSegment(b.Topics[0]) {
+				messages += b.Demand * statisticsPeriod.Seconds() / t.Cluster.weight(b.Namespace)
+				continue
+			}
 			for i := 0; b.Owner == id && i < len(b.Topics); i++ {
 				sent := t.sent[b.Topics[i]]
 				messages += (sent[t.index(end)] - sent[t.index(end-statisticsPeriod)]) / t.Cluster.weight(b.Namespace)

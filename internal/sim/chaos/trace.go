@@ -33,7 +33,8 @@ type trace struct {
 	// What was left at the end.
 	incidents       []incident.Incident // the last version of each, in the order of those
 	remembered      []string            // where an instance still has a departed name
-	changedSettings []string            // after both instances had stopped
+	scalable        []*simulate.Scalable
+	changedSettings []string // after both instances had stopped
 
 	notes []note // for the story alone
 }
@@ -48,7 +49,8 @@ const (
 
 	splitAndUnload action = "splits and unloads"
 
-	unloadTopic action = "unloads a topic of" // which keeps its owner
+	unloadTopic  action = "unloads a topic of" // which keeps its owner
+	splitSegment action = "splits a segment of"
 )
 
 // request is an action of an instance that has reached the cluster.
@@ -65,6 +67,8 @@ type request struct {
 	// rescues Ballast's own topics; see rescueBegun.
 	begun time.Duration
 	why   plan.Reason
+	// splits means that the move is the split of a segment, which first places the bundles of its halves.
+	splits bool
 }
 
 // rescueBegun returns when the rescue began to which a request without a reason belongs. One whose source does not

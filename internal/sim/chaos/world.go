@@ -47,6 +47,11 @@ func newWorld(s Schedule, config simulate.Config) (*world, error) {
 		return nil, fmt.Errorf("start the simulated cluster: %w", err)
 	}
 	w := &world{schedule: s, cluster: c, ids: c.Brokers(), lostHosts: map[string]bool{}}
+	for team := 1; team <= len(w.ids); team++ {
+		if s.hasScalable(team) {
+			w.must(c.AddScalable(scalableTopic(team), s.calmScalable(team)))
+		}
+	}
 	w.film.frames = make([]frame, 0, s.Duration/time.Second+1)
 	c.Hold(true) // Pulsar's balancer must not get ahead of the take-over
 	w.at(10*time.Second, func() { c.Hold(false) })

@@ -93,6 +93,9 @@ func (e *Embedded) RuntimeConfig(ctx context.Context) (map[string]string, error)
 		}
 		out["clusterName"] = c.cfg.Name
 		out["managedLedgerDefaultWriteQuorum"] = strconv.Itoa(int(c.cfg.Cost.Replicas))
+		if len(c.scalable) > 0 {
+			out["scalableTopicsEnabled"] = "true"
+		}
 		maps.Copy(out, c.cfg.Runtime)
 		return nil
 	})

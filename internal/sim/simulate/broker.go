@@ -44,6 +44,7 @@ type broker struct {
 
 	statsAt int64 // last statistics pass
 	stats   []event.NamedBundleStats
+	parts   []event.NamedBundleStats // like stats, but each segment is apart from its bundle
 	totals  load.Totals
 
 	surcharges []surcharge
@@ -250,9 +251,10 @@ func (b *broker) updateStats() {
 		b.totals.Topics += s.Topics
 	}
 	b.tellStats()
+	b.addUpSegments()
 	next := b.mapOrder
 	for _, s := range b.stats {
-		for len(next) > 0 && len(next[0].topics) == 0 {
+		for len(next) > 0 && (len(next[0].topics) == 0 || next[0].segment != nil) {
 			next = next[1:]
 		}
 		var x *bundle
@@ -286,4 +288,5 @@ func (c *Cluster) serve(x *bundle, b *broker) {
 		c.moved(x, b)
 	}
 	c.notice(x)
+	c.serveSegments(x)
 }

@@ -24,6 +24,7 @@ type bundle struct {
 	producers int
 	consumers int
 	schedule  schedule
+	segment   *Segment // whose traffic this is; nil = it is a real bundle
 
 	server   *broker // has its topics loaded; nil = nobody
 	counted  Traffic // messages and bytes since countFrom

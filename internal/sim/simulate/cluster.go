@@ -36,6 +36,7 @@ type Cluster struct {
 	bundles    map[string]*bundle
 	ordered    []*bundle // the same, by name; nil after a change
 	namespaces []string
+	scalable   []*Scalable
 	records    map[string]*event.ServiceUnitStateData // the ownership log, folded
 	recorded   []string                               // its keys, in order
 	given      map[string]int                         // broker id -> bundles that it owns or is asked to

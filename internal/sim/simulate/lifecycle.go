@@ -48,7 +48,7 @@ func (b *broker) register() {
 	b.counted, b.cpu, b.hostCPU, b.in, b.out, b.bytes = c.now, 0, 0, 0, 0, 0
 	b.hostAt, b.statsAt, b.hostAs = c.now, c.now, struct{ cpu, in, out float64 }{}
 	b.host = b.resources(0, 0, 0)
-	b.stats, b.totals = nil, load.Totals{}
+	b.stats, b.parts, b.totals = nil, nil, load.Totals{}
 	b.reporter = b.newReporter()
 
 	report := time.Duration(c.settings.LoadBalancerReportUpdateMinIntervalMillis) * time.Millisecond
@@ -58,15 +58,6 @@ func (b *broker) register() {
 		time.Duration(c.settings.LoadBalancerHostUsageCheckIntervalMinutes)*time.Minute), b.HostPhase, b.measureHost)
 	b.periodically(time.Duration(c.settings.LoadBalancerSplitIntervalMinutes)*time.Minute, 0,
 		func() { c.balancer.split(b) })
-}
-
-// AfterStatistics calls do just after a broker's next statistics pass, or at once if there is no such broker.
-func (c *Cluster) AfterStatistics(id string, do func()) {
-	var wait time.Duration
-	if b, err := c.known(id); err == nil {
-		wait = time.Duration(b.statsAt+1000*c.settings.StatsUpdateFrequencyInSecs+1-c.now) * time.Millisecond
-	}
-	c.After(wait, do)
 }
 
 // resume takes up, after a restart within the session, what the log says the broker owns or was asked to.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -22,18 +21,22 @@ type LiveTopic struct {
 	Counted   Traffic // messages and bytes since its owner loaded it
 	Consumers int
 	Figures   TopicFigures
+
+	// Only a segment has these.
+	StorageSize, BacklogSize float64 // bytes
+	Sealed                   bool
 }
 
 // LiveTopic finds a client topic by its name in TopicFigures. It returns nil if there is none or the cluster has no
 // Queues, and an *Error while no broker has loaded the topic.
 func (e *Embedded) LiveTopic(ctx context.Context, name string) (t *LiveTopic, err error) {
-	_, path, _ := strings.Cut(name, "://")
-	namespace, hash := path[:max(0, strings.LastIndexByte(path, '/'))], event.TopicHash(name)
+	_, namespace := event.Topic(name)
+	hash := event.TopicHash(name)
 	err = e.ask(ctx, func(c *Cluster) error {
 		if c.cfg.Queues == nil {
 			return nil
 		}
-		for _, x := range c.sortedBundles() {
+		for _, x := range c.flows() {
 			if x.namespace != namespace || !x.keys.Contains(hash) {
 				continue
 			}
@@ -61,6 +64,10 @@ func (c *Cluster) liveTopic(x *bundle, topic int) *LiveTopic {
 	t.Writes = cluster.TopicWrites{Stored: t.Counted.MsgIn, Pending: w.Pending}
 	t.Flow.Received = t.Counted.MsgIn + w.Pending
 	t.Flow.Producers, t.Consumers = x.clients()
+	if s := x.segment; s != nil {
+		t.StorageSize, t.Sealed = s.stored+x.total.BytesIn, s.Sealed
+		t.BacklogSize = w.Backlog * x.traffic.BytesIn / x.traffic.MsgIn
+	}
 	if x.total.MsgIn > 0 {
 		t.Flow.Bytes = t.Flow.Received * x.total.BytesIn / x.total.MsgIn
 	}

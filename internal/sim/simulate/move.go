@@ -43,7 +43,7 @@ func (c *Cluster) cause(bundle string, why Cause) {
 func (c *Cluster) moved(x *bundle, b *broker) {
 	from, why := x.last, x.why
 	x.last, x.why = b, ""
-	if from == nil || from == b && why == "" {
+	if from == nil || x.segment != nil || from == b && why == "" {
 		return
 	}
 	b.chargeMove(x)

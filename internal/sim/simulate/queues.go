@@ -90,7 +90,7 @@ func (b *broker) linkDelay() time.Duration {
 // Wait returns how long the messages of the bundle that is furthest behind wait, at the rate of its clients.
 func (c *Cluster) Wait() time.Duration {
 	longest := 0.0
-	for _, x := range c.sortedBundles() {
+	for _, x := range c.flows() {
 		if x.server != nil {
 			x.server.count()
 		}

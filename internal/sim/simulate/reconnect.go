@@ -35,7 +35,7 @@ func (c *Cluster) followConnection(x *bundle) {
 func (c *Cluster) retry(x *bundle, after, backoff time.Duration) {
 	k, loss := &x.connection, x.connection.losses
 	c.After(after, func() {
-		if !k.lost || k.losses != loss || c.bundles[x.name] != x {
+		if !k.lost || k.losses != loss || x.segment == nil && c.bundles[x.name] != x {
 			return
 		}
 		if k.frozen = nil; !x.loaded() || x.server.unreachable {

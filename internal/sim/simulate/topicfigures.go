@@ -9,7 +9,7 @@ import (
 
 // TopicFigures are what a broker tells of one topic.
 type TopicFigures struct {
-	Name    string // persistent://tenant/ns/name
+	Name    string // persistent://tenant/ns/name, or a segment's
 	Bundle  string
 	Stats   event.NamespaceBundleStats // of the last statistics pass: the topic's part of its bundle
 	Counted Traffic                    // messages and bytes since the broker loaded it
@@ -29,8 +29,8 @@ func (c *Cluster) TopicFigures(id string) ([]TopicFigures, error) {
 		return nil, err
 	}
 	b.count()
-	last := make(map[string]event.NamespaceBundleStats, len(b.stats))
-	for _, s := range b.stats {
+	last := make(map[string]event.NamespaceBundleStats, len(b.parts))
+	for _, s := range b.parts {
 		last[s.Bundle] = s.Stats
 	}
 	var out []TopicFigures
@@ -49,15 +49,15 @@ func (b *bundle) topicFigures(name string, s event.NamespaceBundleStats) TopicFi
 	s.MsgThroughputIn, s.MsgThroughputOut = s.MsgThroughputIn*part, s.MsgThroughputOut*part
 	producers, consumers := b.clients()
 	s.ProducerCount, s.ConsumerCount, s.Topics = int32(producers), int32(consumers), 1
-	return TopicFigures{Name: name, Bundle: b.name, Stats: s, Counted: b.total.Times(part), Stuck: b.stuck[name],
+	return TopicFigures{Name: name, Bundle: b.server.c.bundleName(b.name), Stats: s, Counted: b.total.Times(part),
 		Since: max(b.since, b.connection.since), Listed: b.listed.Times(part), ListedAt: b.from, Waited: b.waited.part(part),
-		Fragile: slices.Contains(b.server.c.cfg.Fragile, name)}
+		Stuck: b.stuck[name], Fragile: slices.Contains(b.server.c.cfg.Fragile, name)}
 }
 
 // figuresOf returns those of one topic of a bundle that has a server.
 func (b *bundle) figuresOf(topic int) TopicFigures {
 	var last event.NamespaceBundleStats
-	for _, s := range b.server.stats {
+	for _, s := range b.server.parts {
 		if s.Bundle == b.name {
 			last = s.Stats
 		}

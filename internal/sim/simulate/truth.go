@@ -47,14 +47,15 @@ func (c *Cluster) BrokerTruths() []BrokerTruth {
 	return all
 }
 
-// BundleTruths returns the bundles that have clients' topics, ordered by name.
+// BundleTruths returns the bundles that have clients' topics, ordered by name. Each segment follows as an entry of its
+// own, with the name of its bundle.
 func (c *Cluster) BundleTruths() []BundleTruth {
 	all := make([]BundleTruth, 0, len(c.bundles))
-	for _, x := range c.sortedBundles() {
+	for _, x := range c.flows() {
 		if x.namespace == event.SystemNamespace || len(x.topics) == 0 {
 			continue
 		}
-		t := BundleTruth{Name: x.name, Namespace: x.namespace, Topics: x.topicNames(), Connected: x.served(),
+		t := BundleTruth{Name: c.bundleName(x.name), Namespace: x.namespace, Topics: x.topicNames(), Connected: x.served(),
 			SlowConsumers: x.unread > 0, Demand: x.demand(c.Elapsed()).MsgOut}
 		for _, s := range x.stuck {
 			t.Stuck = max(t.Stuck, s.Kind)

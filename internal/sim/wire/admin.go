@@ -29,6 +29,7 @@ func Handler(e *simulate.Embedded) http.Handler {
 	s.brokers(mux)
 	s.namespaces(mux)
 	s.topics(mux)
+	s.scalable(mux)
 	s.log(mux)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		answer(

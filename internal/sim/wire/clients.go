@@ -20,6 +20,8 @@ type client struct {
 	MsgThroughputIn  float64 `json:"msgThroughputIn,omitempty"`
 	MsgRateOut       float64 `json:"msgRateOut,omitempty"`
 	MsgThroughputOut float64 `json:"msgThroughputOut,omitempty"`
+	ByteRateIn       float64 `json:"byteRateIn,omitempty"` // a segment's names for the throughput
+	ByteRateOut      float64 `json:"byteRateOut,omitempty"`
 
 	AvgMessagesPerEntry int  `json:"avgMessagesPerEntry,omitempty"`
 	AvailablePermits    int  `json:"availablePermits,omitempty"`

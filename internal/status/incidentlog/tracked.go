@@ -223,7 +223,8 @@ func (x *tracked) take(s sign, now int64) {
 	if s.broker != x.Broker || s.kind != x.Kind && (severity(x.Kind) < 0 || severity(s.kind) < severity(x.Kind)) {
 		return
 	}
-	unexplained := x.Cause == incident.Cause(loadstate.CauseUnknown) || x.Cause == incident.NoAnswer
+	unexplained := x.Cause == incident.Cause(loadstate.CauseUnknown) || x.Cause == incident.NoAnswer ||
+		x.Cause == incident.EarlyRelief
 	// Writes that wait on one broker can look like the storage's fault until there is evidence about that broker.
 	if x.Evidence == loadstate.EvidenceNone && s.evidence != loadstate.EvidenceNone && len(x.Affected) == 0 && !s.passing {
 		unexplained, x.Shared = true, false

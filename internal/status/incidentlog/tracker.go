@@ -1,5 +1,5 @@
 // Package incidentlog turns the status's verdicts into incidents, and reads them back from the decision log. It is
-// pure, detects nothing by itself, and has no influence on what moves.
+// pure, and has no influence on what moves. By itself it detects only the overloads that were relieved unseen.
 //
 // Each observation yields signs: a broker is overloaded, delayed, silent or lost, or there is an outage. A sign
 // continues the incident of its broker, joins the one that has caused it, or opens a new one. An incident ends with the
@@ -49,6 +49,8 @@ type Tracker struct {
 	// aftereffects has the brokers that a loss has left overloaded, and since when in Unix ms. If that outlasts the
 	// loss, it is the start of their own incident.
 	aftereffects map[string]int64
+	// reliefs has the first move of each broker's latest relief, for as long as no incident explains it.
+	reliefs []incident.Move
 }
 
 // Observe takes in an observation.
@@ -74,6 +76,7 @@ func (t *Tracker) Observe(o Observation) {
 	t.observeStuck(o)
 	signs := t.assign(t.signs(o), snap.Now)
 	t.merge(signs, snap.Now)
+	t.explainReliefs(snap)
 	for _, x := range t.open {
 		if x.Kind == incident.Lost && !x.Closed {
 			t.awaitClients(x, o)
@@ -232,6 +235,7 @@ func (t *Tracker) Ended(out *engine.Outcome, now int64) {
 		return
 	}
 	t.moves = append(t.moves, m)
+	t.noteRelief(d, m)
 	if s, ok := t.takenBack(out, m); ok {
 		x := t.incidentOf(s, now)
 		x.plot(t.frames, t.interval)

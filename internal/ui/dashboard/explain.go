@@ -1,12 +1,15 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/codetext"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
@@ -60,7 +63,7 @@ func (a *api) decisions() {
 		From int64  `query:"from" doc:"Unix ms"`
 	}
 	get(a, "/explain", "Get the history of a bundle, broker, cycle or incident (ballast explain)",
-		func(_ context.Context, in *subject) (storyDocument, error) {
+		func(ctx context.Context, in *subject) (storyDocument, error) {
 			if codetext.IsCode(in.What) {
 				lines, err := codetext.Explain(in.What)
 				if err != nil {
@@ -68,7 +71,7 @@ func (a *api) decisions() {
 				}
 				return storyDocument{in.What, lines}, nil
 			}
-			f, err := a.subject(in.What)
+			f, err := a.subject(ctx, in.What)
 			if err != nil {
 				return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())
 			}
@@ -91,7 +94,21 @@ func (a *api) decisions() {
 }
 
 // subject is logtext.ParseSubject, but takes a topic for its bundle.
-func (a *api) subject(what string) (logtext.Filter, error) {
+func (a *api) subject(ctx context.Context, what string) (logtext.Filter, error) {
+	if cluster.IsScalable(what) {
+		d, err := a.topic(ctx, &topicQuery{Name: what})
+		var active []string
+		for _, p := range d.Partitions {
+			if !p.Sealed {
+				active = append(active, p.Name)
+			}
+		}
+		if err != nil || len(active) != 1 {
+			return logtext.Filter{}, cmp.Or(err, fmt.Errorf("%s has %d segments in use: name one of %s", what, len(active),
+				strings.Join(active, ", ")))
+		}
+		what = active[0]
+	}
 	if topic, _ := event.Topic(what); topic == "" {
 		return logtext.ParseSubject(what)
 	}

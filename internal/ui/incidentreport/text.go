@@ -39,6 +39,8 @@ func Title(x *incident.Incident) string {
 		switch {
 		case x.End == 0:
 			return "Overload on " + brokers + "."
+		case x.Cause == incident.EarlyRelief:
+			return fmt.Sprintf("%s was overloaded or about to be, at %s or more.", broker, units.Percent(x.PeakUtilization))
 		case others > 0:
 			return fmt.Sprintf("Overload on %s reached up to %s.", brokers, units.Percent(x.PeakUtilization))
 		}
@@ -152,6 +154,7 @@ var causes = map[incident.Cause]string{
 	incident.Cause(loadstate.CauseUnknown):     "Nothing showed why the clients waited.",
 
 	incident.Utilization: "The broker's load exceeded the overload threshold.",
+	incident.EarlyRelief: "Ballast relieved the broker before any measurement showed its whole load.",
 	incident.NoAnswer:    "The broker was registered, but did not answer Ballast.",
 	incident.Stopped:     "The broker stopped or restarted without a drain.",
 	incident.HealthCheck: "Most brokers failed their health check.",

@@ -12,14 +12,15 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Drained prints the result of a drain: the moves that did not go as planned (every move with all), the bundles
-// that stay, and a summary. It does not repeat the advice, which the drain has logged as it arose. finished means that
-// the drain was followed to its end.
+// that stay, and a summary. Of the advice, which the drain has logged as it arose, it repeats the roles that stay.
+// finished means that the drain was followed to its end.
 func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool) {
 	listed := operate.Result{Executed: true}
 	var moved []plan.Decision
@@ -37,6 +38,11 @@ func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool
 		Operation(w, &listed, all)
 	}
 	terminal.Reasons(w, "Skipped", skipped(out.LeftOut, all))
+	if !out.Gone {
+		terminal.Reasons(w, "Elected roles", slices.DeleteFunc(slices.Clone(out.Advice), func(l plan.LeftOut) bool {
+			return l.Why.Code != precheck.ControllersStay.ID && l.Why.Code != precheck.ElectedCoordinatorsStay.ID
+		}))
+	}
 	if len(received) > 0 {
 		fmt.Fprintln(w)
 		t := terminal.NewTable(w)

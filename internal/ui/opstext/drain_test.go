@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
@@ -29,5 +30,19 @@ func TestASuccessfulDrainPrintsOnlyWhatMoved(t *testing.T) {
 	}
 	if got := wide.String(); strings.Count(got, "/0x00000000_0xffffffff") != 2 {
 		t.Errorf("-o wide lacks the bundles that stay:\n%s", got)
+	}
+}
+
+func TestAnEmptyBrokerListsItsElectedRoles(t *testing.T) {
+	for _, gone := range []bool{false, true} {
+		var out strings.Builder
+		opstext.Drained(&out, "a:80", &operate.Result{Gone: gone, Advice: []plan.LeftOut{
+			{Why: precheck.ElectedCoordinatorsStay.Because()},
+			{Broker: "a:80", Why: precheck.ControllersStay.Because(plan.S("topics", "2 scalable topics"))}}}, true, false)
+		for _, role := range []string{"ELECTED_COORDINATORS_STAY", "it controls 2 scalable topics"} {
+			if strings.Contains(out.String(), role) == gone {
+				t.Errorf("%q, of a broker that has left (%v):\n%s", role, gone, out.String())
+			}
+		}
 	}
 }

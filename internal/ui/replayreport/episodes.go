@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -113,6 +114,9 @@ func advice(e replay.Episode) string {
 		}
 		return text + " Its parts would have fit, though other bundles may have had to make room."
 	case replay.Partitions:
+		if cluster.IsSegment(e.Topic) {
+			return "No broker had enough headroom for " + topicOf(e) + ". Ballast splits such a segment, which is not simulated."
+		}
 		return "No broker had enough headroom for " + topicOf(e) + ", and a topic cannot be split between brokers."
 	case replay.Brokers:
 		return "Even perfectly balanced, the brokers that may own this traffic were overloaded. It takes at least " +

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -115,7 +116,7 @@ func mainReason(c *replay.Comparison) string {
 	case most(replay.Partitions):
 		for _, e := range c.Episodes {
 			if e.Remedy == replay.Partitions {
-				return "because " + abridged(topicOf(e)) + " needs more partitions"
+				return "because " + abridged(topicOf(e)) + " needs more " + cluster.PartNoun(e.Topic) + "s"
 			}
 		}
 		return "because a topic needs more partitions"

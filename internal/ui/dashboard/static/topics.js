@@ -194,7 +194,8 @@ function one(view, topic) {
     el('p', {}, el('button', {type: 'button', onclick: load}, 'Refresh')))
   load()
   /** @param {{topic: string}} s */
-  const concerns = s => s.topic === topic || s.topic.replace(/-partition-\d+$/, '') === topic
+  const concerns = s => s.topic === topic ||
+    s.topic.replace(/^segment(:.*)\/[^/]+$/, 'topic$1').replace(/-partition-\d+$/, '') === topic
   return {
     /** @param {{stuck?: {topic: string, text: string}[]}} n */
     update: n => show(stuck, ...(n.stuck ?? []).filter(concerns).map(s => el('p.warn', {}, s.text))),

@@ -2,10 +2,8 @@ package loadmodel
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -42,11 +40,8 @@ func (p *Projection) Machine(broker int) Machine {
 	m := p.model
 	x := Machine{Like: broker, scale: m.Scale, other: m.AllTraffic(broker).Minus(m.Traffic(broker))}
 	for r, cost := range m.Cost(x.other) {
-		fixed := m.Fixed[broker][r]
-		if fixed < 0 { // its traffic is cheaper than the price, and more of it stays so
-			fixed *= p.factor
-		}
-		x.base[r] = fixed + cost
+		fixed := m.Fixed[broker][r] // if negative, its traffic is cheaper than the price, and more of it stays so
+		x.base[r] = max(0, fixed) + min(0, fixed)*p.factor + cost
 	}
 	return x
 }
@@ -118,30 +113,4 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h loadstate.B
 	d.WeightedMaxEMA = x.Utilization(clients)
 	d.MaxResourceUsage = d.WeightedMaxEMA
 	return h
-}
-
-// AssumedToMove qualifies a prediction of the upper view.
-var AssumedToMove = plan.Code{ID: "USAGE_UNEXPLAINED",
-	Template: "{broker} uses {usage}% of its capacity beyond the usual cost of its traffic; " +
-		"the prediction assumes that such usage moves with the bundles"}
-
-// DemandUnknown qualifies a prediction that moves the bundles of a saturated broker.
-var DemandUnknown = plan.Code{ID: "DEMAND_UNKNOWN",
-	Template: "{broker} was saturated when last measured, so its clients may need more than the prediction assumes"}
-
-// Caveat names the broker with the most unexplained usage, or else a saturated one, among the given brokers or among
-// all if none is given. It is the zero value if there is too little to matter.
-func (m *Model) Caveat(brokers ...string) plan.Reason {
-	most, why := noiseCPU, plan.Reason{}
-	for i, id := range m.snap.BrokerIDs() {
-		if !m.Known(i) || len(brokers) > 0 && !slices.Contains(brokers, id) {
-			continue
-		}
-		if x := m.Unexplained(i); x > most+1e-9 {
-			most, why = x, AssumedToMove.Because(plan.S("broker", id), plan.N("usage", math.Round(100*x)))
-		} else if why.IsZero() && m.Understated(i) {
-			why = DemandUnknown.Because(plan.S("broker", id))
-		}
-	}
-	return why
 }
