@@ -2,7 +2,7 @@
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image dist compat demo test test-slow simulate race lint lint-js lint-sh docs \
-	integration verify measure pulsar-image bench bench-cost bench-vs-pulsar clean
+	integration integration-5 verify measure pulsar-image bench bench-cost bench-vs-pulsar clean
 # These tests of package connect are about size, and take minutes under the race detector. make verify runs them there.
 LARGE := TestReliefOfALargeBrokerStartsAtOnce|TestTransactionsInLargeBundlesArePinnedAhead|TestSteadyFootprint
 LARGE := $(LARGE)|TestKeptAnswersDoNotHideNewTransactions|TestAFailedCheckHidesNoOtherTransactionsFromATakeOver
@@ -80,6 +80,10 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- \
 		-vet=off -tags integration -count=1 -timeout 30m $(ARGS) ./integration
+
+integration-5: ## a scalable topic is moved and split on a real Pulsar 5, beside the v5 Java client
+	BALLAST_FULL=1 BALLAST_PULSAR_VERSION=5.0.1 $(MAKE) -C $(ROOT) integration \
+		ARGS='-run TestScalableTopicLosesNothing/Modular $(ARGS)'
 
 # verify: the safety tests, into bin/verification.md
 # measure: long and timed runs beside their targets, for hours, into bin/measurements.md

@@ -71,7 +71,7 @@ func (w *cpuWatch) run(ctx context.Context, t *testing.T) {
 		if len(readings) < 3 || w.address == "" {
 			continue
 		}
-		shown, line := w.shown(ctx), ""
+		shown, line := shownBrokers(ctx, w.address), ""
 		for i, b := range w.c.Brokers() {
 			k := slices.IndexFunc(shown, func(row loadreport.Broker) bool { return row.ID == b.ID })
 			if k >= 0 && shown[k].Utilization != nil {
@@ -91,9 +91,9 @@ func (w *cpuWatch) add(broker string, points float64) {
 	w.longest = max(w.longest, time.Since(w.since[broker]))
 }
 
-// shown returns nothing while Ballast has no answer, as before its first cycle.
-func (w *cpuWatch) shown(ctx context.Context) []loadreport.Broker {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+w.address+"/api/v1/brokers", nil)
+// shownBrokers returns nothing while Ballast has no answer, as before its first cycle.
+func shownBrokers(ctx context.Context, address string) []loadreport.Broker {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/api/v1/brokers", nil)
 	if err != nil {
 		return nil
 	}

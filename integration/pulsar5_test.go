@@ -16,9 +16,7 @@ import (
 // TestCompatibility balances the same cluster.
 func TestPulsar5AsShipped(t *testing.T) {
 	full(t)
-	if !strings.HasPrefix(harness.Version(), "5.") {
-		t.Skip("needs Pulsar 5 (VERSION=5.0.1)")
-	}
+	onPulsar5(t)
 	c := pool.Get(t, slowNICs(harness.Modular))
 	runtime := func(b *harness.Broker) (config map[string]string) {
 		if err := b.Get(t.Context(), "/admin/v2/brokers/configuration/runtime", &config); err != nil {

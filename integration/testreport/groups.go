@@ -56,20 +56,22 @@ var verify = []group{
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
 	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Modular
-		ScalableTopicLosesNothing/Modular`},
+		ScalableTopicLosesNothing/Modular ScalableTransactionsSurviveADrain`},
 }
 
 // measure holds the long and timed runs, and the rest.
 var measure = []group{
 	{name: "Campaign", tests: `Campaign`, campaign: true},
 	{name: "Applications", tests: `Applications`},
-	{name: "Limited links", tests: `LimitedLinks StarvedBrokerIsEvacuated`},
+	{name: "Limited links", tests: `LimitedLinks StarvedBrokerIsEvacuated ReliefInANearlyFullCluster`},
 	{name: "Limited links, baselines",
 		tests: `LimitedLinks/-(true|many)-(tuned|oracle)$ StarvedBrokerIsEvacuated/oracle`},
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
 	{name: "Pulsar 5.0", version: "5.0.1",
 		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible
 		ScalableTopicLosesNothing/Extensible`},
+	{name: "Scalable topics", version: "5.0.1", tests: `ScalableTopicsSurviveMaintenance HotSegmentIsDivided`},
+	{name: "Scalable topics, baseline", version: "5.0.1", tests: `HotSegmentIsDivided/alone`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `MoveKeepsAColdDestinationResponsive`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar
 		CPUSurgesBesideAnEarlierRelease UnbatchedProducersAreBalancedInOnePlan`},
