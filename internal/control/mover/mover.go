@@ -209,6 +209,9 @@ func (m *Mover) changed(ctx context.Context, d plan.Decision) (o cluster.Ownersh
 	return o, ""
 }
 
+// isFree reports whether the next lookup of a bundle gives it an owner.
+func isFree(o cluster.Ownership) bool { return o.State == event.Free || o.State == event.Init }
+
 // describe says where a bundle is, for the reason of an outcome.
 func describe(o cluster.Ownership) string {
 	switch {
@@ -337,7 +340,7 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, f 
 		}
 		o, err := m.o.Owners.Owner(going, d.Bundle, near...)
 		last := describe(o)
-		free := err == nil && (o.State == event.Free || o.State == event.Init)
+		free := err == nil && isFree(o)
 		unloaded = unloaded || free && !binding // a request that failed can still have released it
 		switch {
 		case err != nil:
@@ -412,7 +415,6 @@ func (m *Mover) Follow(ctx context.Context, d plan.Decision, begun, until time.T
 // found is what came of an earlier request, as far as the owner of the bundle tells.
 func (m *Mover) found(d plan.Decision, o cluster.Ownership, err error) (out engine.Outcome, settled bool) {
 	out.Owner = o.Owner
-	free := o.State == event.Free || o.State == event.Init
 	switch {
 	case err != nil:
 		out.Why = err.Error()
@@ -424,13 +426,13 @@ func (m *Mover) found(d plan.Decision, o cluster.Ownership, err error) (out engi
 		return out, false
 	case d.Action == plan.Split && o.State == event.Owned:
 		out.Result, out.Why = engine.Failed, fmt.Sprintf("%s owns it, undivided", o.Owner)
-	case d.Action == plan.Split && (free || o.State == event.Deleted):
+	case d.Action == plan.Split && (isFree(o) || o.State == event.Deleted):
 		out.Result = engine.Done // a bundle that was split is nobody's
 	case o.State == event.Owned && (d.Destination == "" || o.Owner == d.Destination):
 		out.Result = engine.Done
 	case o.State == event.Owned:
 		out.Result, out.Why = engine.Elsewhere, fmt.Sprintf("%s owns it, not %s", o.Owner, d.Destination)
-	case d.Destination == "" && free:
+	case d.Destination == "" && isFree(o):
 		out.Result = engine.Done
 	default:
 		out.Why = describe(o)

@@ -59,7 +59,7 @@ func (m *Mover) placeHalves(ctx context.Context, d plan.Decision, bundles [2]str
 	for i, bundle := range bundles {
 		o, err := m.o.Owners.Owner(ctx, bundle)
 		parts[i] = engine.Part{Bundle: bundle, Owner: o.Owner}
-		unowned[i] = err == nil && (o.State == event.Free || o.State == event.Init)
+		unowned[i] = err == nil && isFree(o)
 		if at := slices.Index(free, o.Owner); at >= 0 {
 			settled[i], free = true, slices.Delete(free, at, at+1)
 		}
