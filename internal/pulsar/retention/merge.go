@@ -32,11 +32,16 @@ func (t *Threshold) inEffect(current *int64) bool {
 }
 
 // KeepApart lowers the merge threshold of a segment's topic from the one that applies, until the segment's halves have
-// merged again. It records the split even if the threshold is low enough, so that the leader can finish it.
+// merged again; 0 means that Pulsar merges none. It records the split even if the threshold is low enough, so that the
+// leader can finish it.
 func (k *Keeper) KeepApart(ctx context.Context, segment string, applies int64) error {
-	rate, err := k.cluster.InboundRate(ctx, segment)
-	if err != nil {
-		return err
+	var needed int64
+	if applies > 0 { // the measurement delays the split
+		rate, err := k.cluster.InboundRate(ctx, segment)
+		if err != nil {
+			return err
+		}
+		needed = int64(mergeFraction * rate)
 	}
 	if err := k.store.refresh(ctx, recordsAge); err != nil {
 		return err
@@ -52,22 +57,19 @@ func (k *Keeper) KeepApart(ctx context.Context, segment string, applies int64) e
 		return err
 	}
 	stored := k.store.get(topic)
-	t := Threshold{Found: l.MergeThreshold(), Set: applies}
-	if needed := int64(mergeFraction * rate); needed > 0 { // 0 would keep idle segments apart too
-		t.Set = min(needed, applies)
+	t := Threshold{Found: l.MergeThreshold()}
+	if stored.Merge.inEffect(t.Found) { // an earlier split has lowered it, and that must still be undone
+		t, applies = *stored.Merge, stored.Merge.Set
 	}
-	if stored.Merge.inEffect(t.Found) {
-		t.Found, t.Set = stored.Merge.Found, min(t.Set, stored.Merge.Set)
-	} else if t.Set == applies {
-		t.Set = 0
+	lowers := 0 < needed && needed < applies // 0 would keep idle segments apart too
+	if lowers {
+		t.Set = needed
 	}
 	r := Record{Version: FormatVersion, Policy: mergePolicy, Scope: topic, Instance: k.instance, Merge: &t,
 		Holds: stored.Holds}
-	if err := k.store.put(ctx, r.with([]Hold{{Topic: segment, At: time.Now().UnixMilli(), Ledger: unknown}})); err != nil {
+	split := Hold{Topic: segment, At: time.Now().UnixMilli(), Ledger: unknown}
+	if err := k.store.put(ctx, r.with([]Hold{split})); err != nil || !lowers {
 		return err
-	}
-	if t.Set == 0 {
-		return nil
 	}
 	if err := k.cluster.SetMergeThreshold(ctx, topic, &t.Set); err != nil {
 		return err

@@ -95,7 +95,8 @@ func TestSubscriptionThatLagsBehindASplitIsRegisteredAgain(t *testing.T) {
 // scaling is a scalable topic whose segment receives 4000 bytes per second.
 type scaling struct {
 	*fake
-	layout admin.Layout
+	layout   admin.Layout
+	measured int // times that the segment's rate was read
 }
 
 func (s *scaling) Layout(context.Context, string) (l admin.Layout, _ error) {
@@ -138,7 +139,10 @@ func TestSplitThatStoppedHalfwayIsRepeated(t *testing.T) {
 	}
 }
 
-func (s *scaling) InboundRate(context.Context, string) (float64, error) { return 4000, nil }
+func (s *scaling) InboundRate(context.Context, string) (float64, error) {
+	s.change(func() { s.measured++ })
+	return 4000, nil
+}
 
 func (s *scaling) SetMergeThreshold(_ context.Context, _ string, threshold *int64) error {
 	if len(s.stored()) == 0 {
@@ -160,6 +164,12 @@ func TestMergeThresholdIsLoweredUntilTheHalvesHaveMerged(t *testing.T) {
 			s.change(func() { s.layout.Active = []cluster.Segment{{Topic: parent.Topic, End: 0xffff, ID: 3}} })
 		}, "9000"},
 		"released": {func(s *scaling, k *Keeper) { _, _ = k.Restore(s.t.Context(), false) }, "9000"},
+		"split again while scaling is disabled": {func(s *scaling, k *Keeper) {
+			if err := k.KeepApart(s.t.Context(), halves[0].String(), 0); err != nil || s.measured != 1 {
+				s.t.Errorf("the second split returns %v after %d measurements, want only the first's", err, s.measured)
+			}
+			_, _ = k.Restore(s.t.Context(), false)
+		}, "9000"},
 		"changed by the operator": {func(s *scaling, k *Keeper) {
 			_ = s.SetMergeThreshold(s.t.Context(), "", new(int64(77)))
 			_, _ = k.Restore(s.t.Context(), false)
