@@ -155,7 +155,7 @@ func (p *checkpoint) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 	}
 	g := p.gather(ctx, checked, true)
 	if refused := p.judge(ctx, checked, g); refused != nil && ctx.Err() == nil { // or else the mover says why it stops
-		refused.Decision = d
+		refused.Decision, refused.Costs = d, slices.Concat(g.learned, refused.Costs)
 		return *refused
 	}
 	p.checks.watchClients(ctx, checked)
@@ -183,9 +183,10 @@ func (p *checkpoint) split(ctx context.Context, d plan.Decision) engine.Outcome 
 	})
 	out := p.runWith(ctx, d, facts)
 	checks.Wait()
-	if out.Result != engine.Skipped { // a refusal has its own findings
-		out.Decision, out.Costs = g.warn(d), append(out.Costs, g.learned...)
+	if out.Result != engine.Skipped { // what has not started harms nobody
+		out.Decision = g.warn(d)
 	}
+	out.Costs = append(out.Costs, g.learned...)
 	return out
 }
 
@@ -276,10 +277,9 @@ func (p *checkpoint) judge(ctx context.Context, d plan.Decision, g *gathered) *e
 	if why.IsZero() {
 		return nil
 	}
-	out := &engine.Outcome{Result: engine.Skipped, Why: why.String(), Costs: g.learned}
+	out := &engine.Outcome{Result: engine.Skipped, Why: why.String()}
 	if refusing := admission.Refusing(d, facts); len(refusing) > 0 && refusing[0].Reason().Code == why.Code {
-		out.Why = why.Code + ": " + why.String()
-		out.Costs = slices.Concat(g.learned, refusing)
+		out.Why, out.Costs = why.Code+": "+why.String(), refusing
 		p.checks.found.add(refusing)
 	}
 	return out
