@@ -20,7 +20,7 @@ const unreachable = "http://127.0.0.1:1" // nobody listens on port 1
 func fails(t *testing.T, environ, args []string, texts ...string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), args, environ, &stdout, &stderr)
+	code := runTested(t, args, environ, &stdout, &stderr)
 	if code != exitError {
 		t.Errorf("%q ended with %d, want %d; %s", args, code, exitError, stderr.String())
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,27 +18,33 @@ import (
 
 func TestCommandsEndByTheirDeadline(t *testing.T) {
 	t.Parallel()
-	e, _ := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
-	cluster := wire.Handler(e)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/tenants") {
-			<-r.Context().Done()
-			return
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := memoryCluster(t, withoutNames(simulate.DemoCluster(1)), simulate.EmbeddedOptions{SelfDriven: true})
+		cluster := wire.Handler(e)
+		var blocked atomic.Bool
+		environ := serveInMemory(t, e, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(time.Millisecond) // a command that takes no time would meet any deadline
+			if strings.HasSuffix(r.URL.Path, "/tenants") {
+				blocked.Store(true)
+				<-r.Context().Done()
+				return
+			}
+			cluster.ServeHTTP(w, r)
+		}))
+		for command, want := range map[string]string{
+			"doctor --watch 0s --timeout 1s":   "the remaining checks were cut short",
+			"unload shop/orders --timeout 1ns": "raise --timeout",
+			"log --follow --timeout 1s":        "does not apply with --follow",
+		} {
+			if stdout, stderr, code := ballast(t, environ, strings.Fields(command)...); code != exitError ||
+				!strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), want) {
+				t.Errorf("%s: exit code %d, want %q: %s%s", command, code, want, stdout, stderr)
+			}
 		}
-		cluster.ServeHTTP(w, r)
-	}))
-	t.Cleanup(server.Close)
-	environ := []string{"BALLAST_SERVICE_URL=simulated://" + server.Listener.Addr().String()}
-	for command, want := range map[string]string{
-		"doctor --watch 0s --timeout 1s":   "the remaining checks were cut short",
-		"unload shop/orders --timeout 1ns": "raise --timeout",
-		"log --follow --timeout 1s":        "does not apply with --follow",
-	} {
-		if stdout, stderr, code := ballast(t, environ, strings.Fields(command)...); code != exitError ||
-			!strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), want) {
-			t.Errorf("%s: exit code %d, want %q: %s%s", command, code, want, stdout, stderr)
+		if !blocked.Load() {
+			t.Error("no command reached the request that hangs")
 		}
-	}
+	})
 }
 
 func TestEveryBoundedCommandHasATimeout(t *testing.T) {

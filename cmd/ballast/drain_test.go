@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -81,14 +82,16 @@ func TestDryRunDoesNotTakeASilentBrokerForEmpty(t *testing.T) {
 
 func TestDryRunOfAMoveWarnsOfAFlappingDestination(t *testing.T) {
 	t.Parallel()
-	c, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
-	now, flapping := time.Now().UnixMilli(), simulate.DemoBroker(3)
-	r := engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1, Kind: engine.KindLeader,
-		Leader: &engine.Leadership{},
-		State:  &engine.State{Guard: guard.State{Lost: map[string]guard.Loss{flapping: {Times: 3, At: now}}}}}
-	publishRecord(t, c, r)
-	out, stderr, _ := ballast(t, environment, "move", "shop/orders/0x00000000_0x06666666", "--to", flapping, "-o", "json")
-	if !strings.Contains(out, "BROKER_FLAPPING") {
-		t.Errorf("no warning: %s%s", out, stderr)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c, environment := memoryCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
+		now, flapping := time.Now().UnixMilli(), simulate.DemoBroker(3)
+		r := engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1, Kind: engine.KindLeader,
+			Leader: &engine.Leadership{},
+			State:  &engine.State{Guard: guard.State{Lost: map[string]guard.Loss{flapping: {Times: 3, At: now}}}}}
+		publishRecord(t, c, r)
+		out, stderr, _ := ballast(t, environment, "move", "shop/orders/0x00000000_0x06666666", "--to", flapping, "-o", "json")
+		if !strings.Contains(out, "BROKER_FLAPPING") {
+			t.Errorf("no warning: %s%s", out, stderr)
+		}
+	})
 }

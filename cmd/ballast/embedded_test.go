@@ -77,6 +77,21 @@ func embedded(t *testing.T) []string {
 
 func embeddedCluster(t *testing.T, config simulate.Config, o simulate.EmbeddedOptions) (*simulate.Embedded, []string) {
 	t.Helper()
+	e := warmCluster(t, config, o)
+	server := httptest.NewServer(wire.Handler(e))
+	t.Cleanup(func() {
+		server.CloseClientConnections()
+		if err := e.Close(); err != nil {
+			t.Error(err)
+		}
+		server.Close()
+	})
+	return e, []string{"BALLAST_SERVICE_URL=simulated://" + server.Listener.Addr().String()}
+}
+
+// warmCluster is a cluster that has run for the last ten minutes. The caller closes it.
+func warmCluster(t *testing.T, config simulate.Config, o simulate.EmbeddedOptions) *simulate.Embedded {
+	t.Helper()
 	config.Start = time.Now().Add(-10 * time.Minute).UnixMilli()
 	cl, err := simulate.New(config)
 	if err != nil {
@@ -86,18 +101,10 @@ func embeddedCluster(t *testing.T, config simulate.Config, o simulate.EmbeddedOp
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(wire.Handler(e))
-	t.Cleanup(func() {
-		server.CloseClientConnections()
-		if err := e.Close(); err != nil {
-			t.Error(err)
-		}
-		server.Close()
-	})
 	if err := e.Advance(t.Context(), 10*time.Minute); err != nil {
-		t.Fatal(err)
+		t.Fatal(errors.Join(err, e.Close()))
 	}
-	return e, []string{"BALLAST_SERVICE_URL=simulated://" + server.Listener.Addr().String()}
+	return e
 }
 
 // publishRecord appends a record to the decision log, as a leader would.

@@ -38,18 +38,10 @@ type incident struct {
 const frozen = 24 * time.Hour
 
 func newIncident(t *testing.T, kind simulate.Kind) *incident {
-	config := simulate.DemoCluster(1)
+	config := withoutNames(simulate.DemoCluster(1))
 	config.Kind, config.Start = kind, time.Now().Add(-10*time.Minute).UnixMilli()
-	// IP addresses keep DNS, which needs real time, out of the test.
-	address := strings.NewReplacer("pulsar-broker-", "127.0.1.1").Replace
 	for i := range config.Brokers {
-		config.Brokers[i].ID = address(config.Brokers[i].ID)
 		config.Brokers[i].Cores *= 2 // so that any one can be restarted
-	}
-	for _, namespace := range config.Namespaces {
-		for i := range namespace.Bundles {
-			namespace.Bundles[i].Owner = address(namespace.Bundles[i].Owner)
-		}
 	}
 	cl, err := simulate.New(config)
 	if err != nil {

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 func ballast(t *testing.T, environ []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code = run(t.Context(), args, environ, &out, &errs)
+	code = runTested(t, args, environ, &out, &errs)
 	return out.String(), errs.String(), code
 }
 

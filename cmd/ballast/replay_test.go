@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chromedp/chromedp"
@@ -46,13 +47,15 @@ func TestRecordWorksOnEveryLoadManager(t *testing.T) {
 		"simple": simulate.Simple} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			config, dir := simulate.DemoCluster(1), t.TempDir()
-			config.Kind = kind
-			_, environ := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
-			expectRun(t, environ, 0, `Recorded \d+ samples`, "record", "--out", dir, "--duration", "5s",
-				"--set", "ballastCycleInterval=1s")
-			expectRun(t, nil, 0, `"loadManager": "`+name+`".*"bundles": 120,\s+"coverage": (1|0\.9)`,
-				"replay", dir, "-o", "json")
+			synctest.Test(t, func(t *testing.T) {
+				config, dir := simulate.DemoCluster(1), t.TempDir()
+				config.Kind = kind
+				_, environ := memoryCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
+				expectRun(t, environ, 0, `Recorded \d+ samples`, "record", "--out", dir, "--duration", "5s",
+					"--set", "ballastCycleInterval=1s")
+				expectRun(t, nil, 0, `"loadManager": "`+name+`".*"bundles": 120,\s+"coverage": (1|0\.9)`,
+					"replay", dir, "-o", "json")
+			})
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,20 +25,24 @@ import (
 // staged is an embedded cluster whose time passes as ours, and whose brokers start at once.
 func staged(t *testing.T) (e *simulate.Embedded, environ []string, leader, other string) {
 	t.Helper()
-	return stage(t, simulate.DemoCluster(1))
+	return stage(t, simulate.DemoCluster(1), embeddedCluster)
 }
 
-func stage(t *testing.T, config simulate.Config) (e *simulate.Embedded, environ []string, leader, other string) {
+// clusterStart is embeddedCluster or memoryCluster.
+type clusterStart func(*testing.T, simulate.Config, simulate.EmbeddedOptions) (*simulate.Embedded, []string)
+
+func stage(t *testing.T, config simulate.Config,
+	start clusterStart) (e *simulate.Embedded, environ []string, leader, other string) {
 	t.Helper()
 	config.Timing = simulate.DefaultTiming
 	config.Timing.Boot = 100 * time.Millisecond
-	e, environ = embeddedCluster(t, config, simulate.EmbeddedOptions{})
+	e, environ = start(t, config, simulate.EmbeddedOptions{})
 	leader, err := e.Leader(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if other = simulate.DemoBroker(5); other == leader {
-		other = simulate.DemoBroker(4)
+	if other = config.Brokers[5].ID; other == leader {
+		other = config.Brokers[4].ID
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -132,21 +137,23 @@ func TestRolloutOfAStatefulSet(t *testing.T) {
 
 func TestResumeCommandHidesSecretsAndSurvivesTheShell(t *testing.T) {
 	t.Parallel()
-	_, environ, _, other := staged(t)
-	const with = `echo {host} 'a b' "$HOME"`
-	_, stderr, code := ballast(t, environ, "rollout", "restart", other, "--execute", "--all=false", "--brokers", "99",
-		"--limit", "1s", "--token", "s3cret", "--restart-with", with, "--reason", "",
-		"--set", "ballastWebhookUrl=https://hooks.test/s3cret", "--set", "ballastCycleInterval=7s")
-	_, line, found := strings.Cut(stderr, "To resume: ballast rollout restart ")
-	if code != exitError || !found || strings.Contains(stderr, "s3cret") {
-		t.Fatalf("exit code %d: %s", code, stderr)
-	}
-	got, err := exec.Command("sh", "-c", "TOKEN=T BALLASTWEBHOOKURL=W; printf '%s|' "+line).Output()
-	want := other + "|--all=false|--brokers|99|--execute|--limit|1s|--reason||--restart-with|" + with +
-		"|--set|ballastWebhookUrl=W|--set|ballastCycleInterval=7s|--token|T|"
-	if err != nil || string(got) != want {
-		t.Errorf("the shell reads %s (%v), want %s", got, err, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		_, environ, _, other := stage(t, withoutNames(simulate.DemoCluster(1)), memoryCluster)
+		const with = `echo {host} 'a b' "$HOME"`
+		_, stderr, code := ballast(t, environ, "rollout", "restart", other, "--execute", "--all=false", "--brokers", "99",
+			"--limit", "1s", "--token", "s3cret", "--restart-with", with, "--reason", "",
+			"--set", "ballastWebhookUrl=https://hooks.test/s3cret", "--set", "ballastCycleInterval=7s")
+		_, line, found := strings.Cut(stderr, "To resume: ballast rollout restart ")
+		if code != exitError || !found || strings.Contains(stderr, "s3cret") {
+			t.Fatalf("exit code %d: %s", code, stderr)
+		}
+		got, err := exec.Command("sh", "-c", "TOKEN=T BALLASTWEBHOOKURL=W; printf '%s|' "+line).Output()
+		want := other + "|--all=false|--brokers|99|--execute|--limit|1s|--reason||--restart-with|" + with +
+			"|--set|ballastWebhookUrl=W|--set|ballastCycleInterval=7s|--token|T|"
+		if err != nil || string(got) != want {
+			t.Errorf("the shell reads %s (%v), want %s", got, err, want)
+		}
+	})
 }
 
 // restart restarts a broker, and says which bundles it had.
@@ -187,45 +194,50 @@ func obey(ctx context.Context, e *simulate.Embedded, path string, restarted *[]s
 // The brokers of a batch are drained together, and are empty when they restart.
 func TestRolloutInBatches(t *testing.T) {
 	t.Parallel()
-	config := simulate.DemoCluster(1)
-	config.Namespaces = []simulate.Namespace{{Name: "public/default"}}
-	for i := range 6 {
-		config.Namespaces[0].Bundles = append(config.Namespaces[0].Bundles,
-			simulate.Bundle{NumTopics: 1, Traffic: simulate.Messages(1000, 1000), Owner: simulate.DemoBroker(i)})
-	}
-	e, environ, _, _ := stage(t, config)
-	orders := t.TempDir() + "/"
-	args := []string{"rollout", "restart", "--batch", "2", "--limit", "1m", "--calm", "0s",
-		"--restart-with", "echo {broker} > " + orders + "{broker}", simulate.DemoBroker(1), simulate.DemoBroker(2)}
-	if stdout, stderr, code := ballast(t, environ, args...); code != exitPlanned ||
-		!strings.HasPrefix(stdout, "2 brokers would be restarted in 1 batch") {
-		t.Fatalf("the plan: exit code %d: %s%s", code, stdout, stderr)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ids, restarted := args[len(args)-2:], make([][]string, 2)
-	var obeying errgroup.Group
-	for i, id := range ids {
-		obeying.Go(func() error { return obey(ctx, e, orders+id, &restarted[i]) })
-	}
-	stdout, stderr, code := ballast(t, environ, append(args, "--execute")...)
-	cancel()
-	results := regexp.MustCompile(`(?m)^\[.* left\] .*\n`).ReplaceAllString(stdout, "") // without the progress
-	if err := obeying.Wait(); err != nil || code != exitOK || !strings.HasPrefix(results, "2 of 2: ") {
-		t.Fatalf("exit code %d, %v: %s%s", code, err, stdout, stderr)
-	}
-	if got := slices.Concat(restarted...); !slices.Equal(got, ids) {
-		t.Errorf("restarted %q, want %q", got, ids)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		config := simulate.DemoCluster(1)
+		config.Namespaces = []simulate.Namespace{{Name: "public/default"}}
+		for i := range 6 {
+			config.Namespaces[0].Bundles = append(config.Namespaces[0].Bundles,
+				simulate.Bundle{NumTopics: 1, Traffic: simulate.Messages(1000, 1000), Owner: simulate.DemoBroker(i)})
+		}
+		e, environ, _, _ := stage(t, withoutNames(config), memoryCluster)
+		orders := t.TempDir() + "/"
+		args := []string{"rollout", "restart", "--batch", "2", "--limit", "1m", "--calm", "0s",
+			"--restart-with", "echo {broker} > " + orders + "{broker}",
+			addressOf(simulate.DemoBroker(1)), addressOf(simulate.DemoBroker(2))}
+		if stdout, stderr, code := ballast(t, environ, args...); code != exitPlanned ||
+			!strings.HasPrefix(stdout, "2 brokers would be restarted in 1 batch") {
+			t.Fatalf("the plan: exit code %d: %s%s", code, stdout, stderr)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		ids, restarted := args[len(args)-2:], make([][]string, 2)
+		var obeying errgroup.Group
+		for i, id := range ids {
+			obeying.Go(func() error { return obey(ctx, e, orders+id, &restarted[i]) })
+		}
+		stdout, stderr, code := ballast(t, environ, append(args, "--execute")...)
+		cancel()
+		results := regexp.MustCompile(`(?m)^\[.* left\] .*\n`).ReplaceAllString(stdout, "") // without the progress
+		if err := obeying.Wait(); err != nil || code != exitOK || !strings.HasPrefix(results, "2 of 2: ") {
+			t.Fatalf("exit code %d, %v: %s%s", code, err, stdout, stderr)
+		}
+		if got := slices.Concat(restarted...); !slices.Equal(got, ids) {
+			t.Errorf("restarted %q, want %q", got, ids)
+		}
+	})
 }
 
 func TestRolloutFailsIfTheBrokerDoesNotRestart(t *testing.T) {
-	_, environ, _, other := staged(t)
-	_, stderr, code := ballast(t, environ, "rollout", "restart", other, "--execute", "--calm", "0s", "--limit", "10s",
-		"--restart-with", "true {host}", "--statefulset", "brokers")
-	for _, want := range []string{other + " has not restarted", other + " is still drained", "To resume: ",
-		"have no effect with --restart-with"} {
-		if code != exitError || !strings.Contains(stderr, want) {
-			t.Errorf("exit code %d, want %q in: %s", code, want, stderr)
+	synctest.Test(t, func(t *testing.T) {
+		_, environ, _, other := stage(t, withoutNames(simulate.DemoCluster(1)), memoryCluster)
+		_, stderr, code := ballast(t, environ, "rollout", "restart", other, "--execute", "--calm", "0s", "--limit", "10s",
+			"--restart-with", "true {host}", "--statefulset", "brokers")
+		for _, want := range []string{other + " has not restarted", other + " is still drained", "To resume: ",
+			"have no effect with --restart-with"} {
+			if code != exitError || !strings.Contains(stderr, want) {
+				t.Errorf("exit code %d, want %q in: %s", code, want, stderr)
+			}
 		}
-	}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -131,34 +132,36 @@ func TestAnswersWhileBrokersDie(t *testing.T) {
 // The parts of a hot bundle leave its broker, whichever load manager runs.
 func TestSplitRelievesTheBroker(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []simulate.Kind{simulate.Extensible, simulate.Modular} {
-		config := simulate.DemoCluster(1)
-		config.Kind = kind
-		_, environment := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
-		out, stderr, code := ballast(t, environment, "split", "HOT", "--unload", "--execute", "-o", "json")
-		var got operate.Result
-		if err := json.Unmarshal([]byte(out), &got); err != nil || code != exitOK || len(got.Outcomes) == 0 {
-			t.Fatalf("%v: exit code %d, %v:\n%s%s", kind, code, err, out, stderr)
-		}
-		at := map[string]string{}
-		for _, x := range got.Outcomes {
-			for _, p := range x.Parts {
-				at[p.Bundle] = p.Owner
+	synctest.Test(t, func(t *testing.T) {
+		for _, kind := range []simulate.Kind{simulate.Extensible, simulate.Modular} {
+			config := simulate.DemoCluster(1)
+			config.Kind = kind
+			_, environment := memoryCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
+			out, stderr, code := ballast(t, environment, "split", "HOT", "--unload", "--execute", "-o", "json")
+			var got operate.Result
+			if err := json.Unmarshal([]byte(out), &got); err != nil || code != exitOK || len(got.Outcomes) == 0 {
+				t.Fatalf("%v: exit code %d, %v:\n%s%s", kind, code, err, out, stderr)
 			}
-			if x.Decision.Action != plan.Split {
-				at[x.Decision.Bundle] = x.Owner
+			at := map[string]string{}
+			for _, x := range got.Outcomes {
+				for _, p := range x.Parts {
+					at[p.Bundle] = p.Owner
+				}
+				if x.Decision.Action != plan.Split {
+					at[x.Decision.Bundle] = x.Owner
+				}
+			}
+			from := got.Outcomes[0].Decision.Source
+			for part, owner := range at {
+				if owner == from {
+					t.Errorf("%v: %s is at %s still:\n%s", kind, part, from, out)
+				}
+			}
+			if len(at) != 2 {
+				t.Errorf("%v: it has the parts %v", kind, at)
 			}
 		}
-		from := got.Outcomes[0].Decision.Source
-		for part, owner := range at {
-			if owner == from {
-				t.Errorf("%v: %s is at %s still:\n%s", kind, part, from, out)
-			}
-		}
-		if len(at) != 2 {
-			t.Errorf("%v: it has the parts %v", kind, at)
-		}
-	}
+	})
 }
 
 // withoutTopics is the environment of a program for which a cluster answers on admin REST alone: every request for a
