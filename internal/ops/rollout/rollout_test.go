@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -98,11 +101,30 @@ func TestResumeEndsOnlyTheRolloutsOwnDrains(t *testing.T) {
 }
 
 func TestTimedOutCommandLeavesNoChildren(t *testing.T) {
-	// The child holds the output pipe, so Restart waits up to a second for it if it survives.
-	marker := filepath.Join(t.TempDir(), "restarted")
-	c := Command{Line: "(sleep 0.9; touch " + Quote(marker) + "); echo {host}", Limit: 100 * time.Millisecond}
+	dir := t.TempDir()
+	marker, released, fifo := filepath.Join(dir, "restarted"), filepath.Join(dir, "released"), filepath.Join(dir, "fifo")
+	if err := exec.Command("mkfifo", fifo).Run(); err != nil {
+		t.Fatal(err)
+	}
+	alive, err := os.OpenFile(fifo, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer alive.Close()
+	// The child acts only after Restart has returned, however late the kill comes. It holds the FIFO while it lives.
+	child := fmt.Sprintf("(until test -e %s; do sleep 0.01; done; touch %s) 3> %s",
+		Quote(released), Quote(marker), Quote(fifo))
+	c := Command{Line: child + "; echo {host}", Limit: 100 * time.Millisecond}
+	// A command that is never killed must end too.
+	defer time.AfterFunc(time.Minute, func() { _ = os.WriteFile(released, nil, 0o600) }).Stop()
 	if err := c.Restart(t.Context(), "a:8080"); err == nil {
 		t.Fatal("the command did not time out")
+	}
+	if err := os.WriteFile(released, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadAll(alive); err != nil {
+		t.Fatal(err)
 	}
 	if _, err := os.Stat(marker); err == nil {
 		t.Error("a child kept running after the timeout")
