@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -44,37 +45,39 @@ func TestFollowDrain(t *testing.T) {
 			true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-			defer cancel()
-			log := topics.NewMemory(topics.MemoryOptions{})
-			sub, err := log.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
-			if err != nil {
-				t.Fatal(err)
-			}
-			pub, err := log.Publisher(ctx, topics.Decisions, topics.PublishOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for i, r := range tc.log {
-				r.Version, r.Epoch, r.Seq = engine.RecordVersion, 1, int64(i+1)
-				payload, err := json.Marshal(r)
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+				defer cancel()
+				log := topics.NewMemory(topics.MemoryOptions{})
+				sub, err := log.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, err := pub.Publish(ctx, r.Key(), payload); err != nil {
+				pub, err := log.Publisher(ctx, topics.Decisions, topics.PublishOptions{})
+				if err != nil {
 					t.Fatal(err)
 				}
-			}
-			var said bytes.Buffer
-			logger, out := slog.New(slog.NewTextHandler(&said, nil)), &Result{}
-			err = (&drainLog{Logger: logger, next: recordsOf(sub), broker: id, command: "1", out: out}).follow(ctx)
-			if tc.done && err != nil || !tc.done && !errors.Is(err, context.DeadlineExceeded) {
-				t.Error(err)
-			}
-			if n := strings.Count(said.String(), "no load data"); n != 1 || len(out.Outcomes) != 1 {
-				t.Errorf("it was told %d times that the leader cannot decide, and of %d moves:\n%s", n, len(out.Outcomes),
-					said.String())
-			}
+				for i, r := range tc.log {
+					r.Version, r.Epoch, r.Seq = engine.RecordVersion, 1, int64(i+1)
+					payload, err := json.Marshal(r)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if _, err := pub.Publish(ctx, r.Key(), payload); err != nil {
+						t.Fatal(err)
+					}
+				}
+				var said bytes.Buffer
+				logger, out := slog.New(slog.NewTextHandler(&said, nil)), &Result{}
+				err = (&drainLog{Logger: logger, next: recordsOf(sub), broker: id, command: "1", out: out}).follow(ctx)
+				if tc.done && err != nil || !tc.done && !errors.Is(err, context.DeadlineExceeded) {
+					t.Error(err)
+				}
+				if n := strings.Count(said.String(), "no load data"); n != 1 || len(out.Outcomes) != 1 {
+					t.Errorf("it was told %d times that the leader cannot decide, and of %d moves:\n%s", n, len(out.Outcomes),
+						said.String())
+				}
+			})
 		})
 	}
 }

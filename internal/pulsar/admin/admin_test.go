@@ -3,9 +3,13 @@ package admin_test
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -47,29 +51,46 @@ func newClient(t *testing.T, o webclient.Options, urls ...string) *admin.Client 
 	return c
 }
 
+var errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+
+// inMemory returns a transport that takes the requests for all hosts to a handler. It has no sockets, so it works in a
+// synctest bubble, where a slow machine cannot use up the client's time limits.
+func inMemory(t *testing.T, h http.Handler) http.RoundTripper {
+	return httptest.NewTestServer(t, h).Client().Transport
+}
+
 // One address is enough to begin with: when it is gone, or hangs, the brokers of the registry are asked.
 func TestOtherBrokersAreLearned(t *testing.T) {
-	const leader = "GET /admin/v2/brokers/leaderBroker"
+	const first, second, leader = "a:8080", "b:8080", "/admin/v2/brokers/leaderBroker"
 	for _, gone := range []bool{true, false} {
-		first, second := fake.New(t), fake.New(t).On(leader, fake.Text(200, `{"brokerId":"b:1"}`))
-		brokers := fmt.Sprintf(`["%s","%s"]`, first.ID(), second.ID())
-		first.On("GET /admin/v2/brokers", fake.Text(200, brokers)).On(leader, fake.Hang(t))
-		client := newClient(t, webclient.Options{Retries: -1}, first.URL)
-		if _, err := client.BrokerIDs(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if gone {
-			first.Close()
-		}
-		begun := time.Now()
-		for range 3 {
-			if id, err := client.Leader(t.Context()); err != nil || id != "b:1" {
-				t.Fatalf("gone %v: leader %q, %v", gone, id, err)
+		synctest.Test(t, func(t *testing.T) {
+			brokers := http.NewServeMux()
+			brokers.Handle("GET a/admin/v2/brokers", fake.Text(200, fmt.Sprintf(`[%q,%q]`, first, second)))
+			brokers.Handle("GET a"+leader, fake.Hang(t))
+			brokers.Handle("GET b"+leader, fake.Text(200, `{"brokerId":"b:1"}`))
+			var closed atomic.Bool
+			refuse := func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+				if r.URL.Host == first && closed.Load() {
+					return nil, errRefused
+				}
+				return next.RoundTrip(r)
 			}
-		}
-		if took := time.Since(begun); took > 10*time.Second { // who answered last is asked first
-			t.Errorf("gone %v: three answers took %v", gone, took)
-		}
+			client := newClient(t, webclient.Options{Retries: -1, Transport: inMemory(t, brokers), Intercept: refuse},
+				"http://"+first)
+			if _, err := client.BrokerIDs(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			closed.Store(gone)
+			begun := time.Now()
+			for range 3 {
+				if id, err := client.Leader(t.Context()); err != nil || id != "b:1" {
+					t.Fatalf("gone %v: leader %q, %v", gone, id, err)
+				}
+			}
+			if took := time.Since(begun); took > 10*time.Second { // who answered last is asked first
+				t.Errorf("gone %v: three answers took %v", gone, took)
+			}
+		})
 	}
 }
 

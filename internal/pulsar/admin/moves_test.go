@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -41,11 +42,20 @@ func TestAMoveTakesAsManyRequestsOnAnyCluster(t *testing.T) {
 			owners[bundle] = destination
 			w.WriteHeader(http.StatusNoContent)
 		})
-		x := mover.New(mover.Options{Cluster: newClient(t, webclient.Options{}, f.URL), Owners: owners,
-			Clock:   cluster.SystemClock{},
-			Request: time.Minute, Verify: time.Minute, Poll: time.Millisecond})
-		out := x.Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: bundle, Source: source,
-			Destination: destination})
+		onlyConfigured := func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+			if r.URL.Host != f.ID() {
+				return nil, errRefused
+			}
+			return next.RoundTrip(r)
+		}
+		var out engine.Outcome
+		synctest.Test(t, func(t *testing.T) { // the mover drops the requests that take longer than a second or two
+			client := newClient(t, webclient.Options{Transport: inMemory(t, f), Intercept: onlyConfigured}, f.URL)
+			x := mover.New(mover.Options{Cluster: client, Owners: owners, Clock: cluster.SystemClock{},
+				Request: time.Minute, Verify: time.Minute, Poll: time.Millisecond})
+			out = x.Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: bundle, Source: source,
+				Destination: destination})
+		})
 		asked := f.Requests()
 		if out.Result != engine.Done || len(asked) > 4 {
 			t.Errorf("%d brokers: %s (%s) after %q, want at most 4 requests", brokers, out.Result, out.Why, asked)

@@ -2,12 +2,15 @@ package admin_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
@@ -19,10 +22,29 @@ import (
 var ping, pong = []byte("\x00\x00\x00\x09\x00\x00\x00\x05\x08\x12\x92\x01\x00"),
 	[]byte("\x00\x00\x00\x09\x00\x00\x00\x05\x08\x13\x9a\x01\x00")
 
+// onePort is a network in memory with one open port beside the web service. Connecting takes a millisecond.
+type onePort struct {
+	http.RoundTripper
+	address string
+	serve   func(net.Conn)
+}
+
+func (p onePort) DialContext(_ context.Context, _, address string) (net.Conn, error) {
+	time.Sleep(time.Millisecond)
+	if address != p.address {
+		return nil, fmt.Errorf("nobody listens at %s", address)
+	}
+	client, server := net.Pipe()
+	go p.serve(server)
+	return client, nil
+}
+
 func TestStallIsTheTimeUntilTheClientPortAnswers(t *testing.T) {
 	const pause = 300 * time.Millisecond
 	certified := httptest.NewTLSServer(nil)
 	defer certified.Close()
+	certificate := certified.TLS.Clone()
+	certificate.SessionTicketsDisabled = true // nobody would read them, and a pipe has no buffer
 	for key, answer := range map[string]func(net.Conn) error{
 		"brokerServicePort": func(conn net.Conn) error {
 			got := make([]byte, len(ping))
@@ -32,39 +54,30 @@ func TestStallIsTheTimeUntilTheClientPortAnswers(t *testing.T) {
 			_, err := conn.Write(pong)
 			return err
 		},
-		"brokerServicePortTls": func(conn net.Conn) error { return tls.Server(conn, certified.TLS).Handshake() },
+		"brokerServicePortTls": func(conn net.Conn) error { return tls.Server(conn, certificate).Handshake() },
 	} {
 		t.Run(key, func(t *testing.T) {
-			service, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer service.Close()
-			answered := make(chan error, 1)
-			go func() {
-				conn, err := service.Accept()
-				if err == nil {
+			synctest.Test(t, func(t *testing.T) {
+				answered := make(chan error, 2)
+				serve := func(conn net.Conn) {
 					defer conn.Close()
 					time.Sleep(pause)
-					err = answer(conn)
+					answered <- answer(conn)
 				}
-				answered <- err
-			}()
-			f := fake.New(t)
-			port := func(a net.Addr) int { return a.(*net.TCPAddr).Port }
-			f.On("GET /admin/v2/brokers/configuration/runtime", fake.Text(200, fmt.Sprintf(
-				`{"clusterName":"c","webServicePort":"Optional[%d]",%q:"Optional[%d]"}`,
-				port(f.Listener.Addr()), key, port(service.Addr()))))
-			c := newClient(t, webclient.Options{TLS: access.TLS{AllowInsecure: true}}, f.URL)
-			if took, err := c.ProbePort(t.Context(), f.ID()); err != nil || took.Stall < pause/2 || took.RoundTrip <= 0 {
-				t.Fatalf("it stalled for %v: %v", took, err)
-			}
-			if err := <-answered; err != nil {
-				t.Error(err)
-			}
-			if _, err := c.ProbePort(t.Context(), "127.0.0.1:1"); err == nil {
-				t.Error("a broker with another web service port was taken to have the same client port")
-			}
+				web := inMemory(t, fake.Text(200, fmt.Sprintf(
+					`{"clusterName":"c","webServicePort":"Optional[8080]",%q:"Optional[6650]"}`, key)))
+				c := newClient(t, webclient.Options{Transport: onePort{web, "a:6650", serve}}, "http://a:8080")
+				c.Options.TLS = access.TLS{AllowInsecure: true} // New refuses it beside a transport
+				if took, err := c.ProbePort(t.Context(), "a:8080"); err != nil || took.Stall < pause/2 || took.RoundTrip <= 0 {
+					t.Fatalf("it stalled for %v: %v", took, err)
+				}
+				if err := <-answered; err != nil {
+					t.Error(err)
+				}
+				if _, err := c.ProbePort(t.Context(), "a:1"); err == nil {
+					t.Error("a broker with another web service port was taken to have the same client port")
+				}
+			})
 		})
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
@@ -151,30 +153,38 @@ func rawServer(t *testing.T, answer string) string {
 }
 
 func TestTimeouts(t *testing.T) {
-	f := fake.New(t).On("GET /admin/v2/brokers", fake.Hang(t)).On("PUT "+unload, fake.Hang(t))
-	client := newClient(t,
-		webclient.Options{ReadTimeout: 250 * time.Millisecond, WriteTimeout: 250 * time.Millisecond}, f.URL)
-	_, err := client.brokers(t.Context())
-	checkError(t, err, webclient.Timeout, true, true)
-	if n := len(f.Requests()); n != 3 || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a read was tried %d times, want 3: %v", n, err)
-	}
-	err = client.unload(t.Context())
-	checkError(t, err, webclient.Timeout, true, false)
-	if n := len(f.Requests()); n != 4 {
-		t.Errorf("an unload that timed out was repeated %d times", n-4)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(time.Millisecond, cancel)
-	patient := newClient(t, webclient.Options{}, f.URL)
-	_, err = patient.brokers(ctx)
-	checkError(t, err, webclient.Canceled, false, true)
-	if !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
-	ctx, cancel = context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	checkError(t, second(patient.brokers(ctx)), webclient.Timeout, true, true)
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int32
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			requests.Add(1)
+			_, _ = io.Copy(io.Discard, r.Body) // until then, the server does not notice that the client has left
+			<-r.Context().Done()
+		}))
+		transport := server.Client().Transport
+		client := newClient(t, webclient.Options{Transport: transport,
+			ReadTimeout: 250 * time.Millisecond, WriteTimeout: 250 * time.Millisecond}, server.URL)
+		_, err := client.brokers(t.Context())
+		checkError(t, err, webclient.Timeout, true, true)
+		if n := requests.Load(); n != 3 || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a read was tried %d times, want 3: %v", n, err)
+		}
+		err = client.unload(t.Context())
+		checkError(t, err, webclient.Timeout, true, false)
+		if n := requests.Load(); n != 4 {
+			t.Errorf("an unload that timed out was repeated %d times", n-4)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Millisecond, cancel)
+		patient := newClient(t, webclient.Options{Transport: transport}, server.URL)
+		_, err = patient.brokers(ctx)
+		checkError(t, err, webclient.Canceled, false, true)
+		if !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+		ctx, cancel = context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		checkError(t, second(patient.brokers(ctx)), webclient.Timeout, true, true)
+	})
 }
 
 func checkError(t *testing.T, err error, kind webclient.Kind, temporary, safe bool) {

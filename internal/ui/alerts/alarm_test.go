@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -238,37 +239,39 @@ func TestWebhook(t *testing.T) {
 
 // Where nobody leads, one of several processes tells what all of them see.
 func TestOneOfSeveralSpeaks(t *testing.T) {
-	var posted atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posted.Add(1) }))
-	defer server.Close()
-	log := topics.NewMemory(topics.MemoryOptions{})
-	defer log.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	asked, done := make(chan error), make(chan error)
-	for _, name := range []string{"one", "two"} {
-		lock := leader.NewLock(log, topics.Speaker, name, time.Second, time.Now)
-		w := &Webhook{URL: server.URL, Client: server.Client(), Logger: slog.New(slog.DiscardHandler),
-			Turn: func(ctx context.Context) error {
-				err := lock.Acquire(ctx, false)
-				asked <- err
-				return err
-			}}
-		go func() {
-			done <- w.Run(ctx, func() (status.Now, <-chan struct{}) {
-				return status.Now{Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}.Assessed(time.Now()), nil
-			})
-		}()
-	}
-	if first, second := <-asked, <-asked; (first == nil) == (second == nil) {
-		t.Errorf("it is the turn of none or of both: %v, %v", first, second)
-	}
-	for end := time.Now().Add(10 * time.Second); posted.Load() == 0 && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
-	cancel()
-	<-done
-	<-done
-	if n := posted.Load(); n != 1 {
-		t.Errorf("%d messages arrived", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var posted atomic.Int32
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posted.Add(1) }))
+		client := server.Client() // it sets the URL
+		log := topics.NewMemory(topics.MemoryOptions{})
+		defer log.Close()
+		ctx, cancel := context.WithCancel(t.Context())
+		asked, done := make(chan error), make(chan error)
+		for _, name := range []string{"one", "two"} {
+			lock := leader.NewLock(log, topics.Speaker, name, time.Second, time.Now)
+			w := &Webhook{URL: server.URL, Client: client, Logger: slog.New(slog.DiscardHandler),
+				Turn: func(ctx context.Context) error {
+					err := lock.Acquire(ctx, false)
+					asked <- err
+					return err
+				}}
+			go func() {
+				done <- w.Run(ctx, func() (status.Now, <-chan struct{}) {
+					return status.Now{Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}.Assessed(time.Now()), nil
+				})
+			}()
+		}
+		if first, second := <-asked, <-asked; (first == nil) == (second == nil) {
+			t.Errorf("it is the turn of none or of both: %v, %v", first, second)
+		}
+		for end := time.Now().Add(10 * time.Second); posted.Load() == 0 && time.Now().Before(end); {
+			time.Sleep(time.Millisecond)
+		}
+		cancel()
+		<-done
+		<-done
+		if n := posted.Load(); n != 1 {
+			t.Errorf("%d messages arrived", n)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -53,25 +54,28 @@ func TestLimitsOfTheRestartGate(t *testing.T) {
 		{"the first has gone", 0, 0, true, http.StatusOK, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			hub, e := NewHub(About{Mode: engine.Advise, Interval: c.interval}), &keeper{}
-			h := Handler(hub, Options{Engine: e})
-			if code, text := ask(t, h, "GET", "/api/v1/gate", "", nil); code != http.StatusServiceUnavailable {
-				t.Errorf("before the first cycle: %d %s", code, text)
-			}
-			hub.Ended(&engine.Cycle{N: 1, At: time.Now().Add(-c.age).UnixMilli(), Mode: engine.Advise, Snapshot: snapshot()})
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			if c.leaves {
-				e.gone = cancel
-			}
-			ask(t, h, "GET", "/api/v1/gate", "", func(r *http.Request) { *r = *r.WithContext(ctx) })
-			code, text := ask(t, h, "GET", "/api/v1/gate", "", nil)
-			if code != c.code || e.asked != c.asked {
-				t.Errorf("%d %s, asked %d times; want %d, %d times", code, text, e.asked, c.code, c.asked)
-			}
-			if code != http.StatusOK && !strings.Contains(text, "No cluster data for 4m") {
-				t.Error(text)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				hub, e := NewHub(About{Mode: engine.Advise, Interval: c.interval}), &keeper{}
+				h := Handler(hub, Options{Engine: e})
+				if code, text := ask(t, h, "GET", "/api/v1/gate", "", nil); code != http.StatusServiceUnavailable {
+					t.Errorf("before the first cycle: %d %s", code, text)
+				}
+				hub.Ended(&engine.Cycle{N: 1, At: time.Now().Add(-c.age).UnixMilli(), Mode: engine.Advise,
+					Snapshot: snapshot()})
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				if c.leaves {
+					e.gone = cancel
+				}
+				ask(t, h, "GET", "/api/v1/gate", "", func(r *http.Request) { *r = *r.WithContext(ctx) })
+				code, text := ask(t, h, "GET", "/api/v1/gate", "", nil)
+				if code != c.code || e.asked != c.asked {
+					t.Errorf("%d %s, asked %d times; want %d, %d times", code, text, e.asked, c.code, c.asked)
+				}
+				if code != http.StatusOK && !strings.Contains(text, "No cluster data for 4m") {
+					t.Error(text)
+				}
+			})
 		})
 	}
 }
