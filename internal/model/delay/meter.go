@@ -174,13 +174,17 @@ func (m *Meter) sign(seen bool) {
 // fellBehind reports whether a topic has lately begun to wait. With fullLink, one that may have its own reason counts,
 // and so does a wait of any age if most traffic has it.
 func (m *Meter) fellBehind(now int64, fullLink bool) bool {
-	var all []loadstate.TopicWait
-	for _, t := range m.topics {
-		all = append(all, t.wait)
-	}
+	all := m.waits()
 	waits := func(w loadstate.TopicWait) bool { return Wait(w, fullLink) >= Noticeable }
 	return fullLink && share(all, waits) >= most ||
 		slices.ContainsFunc(all, func(w loadstate.TopicWait) bool { return waits(w) && now-w.Since < newWait })
+}
+
+func (m *Meter) waits() (all []loadstate.TopicWait) {
+	for _, t := range m.topics {
+		all = append(all, t.wait)
+	}
+	return all
 }
 
 // keepsUp reports whether some topic has been measured, and none waits for what the broker may cause.
@@ -223,6 +227,7 @@ func (m *Meter) addTopic(at int64, x *TopicReading) {
 	}
 	t := cmp.Or(m.topics[x.Name], &topic{name: x.Name})
 	t.bundle, m.topics[x.Name] = x.Bundle, t
+	t.fillsLink = Queued(&m.r) && share(m.waits(), func(w loadstate.TopicWait) bool { return w.Topic == x.Name }) >= most
 	t.read(at, x.Flow, x.Writes)
 }
 

@@ -49,6 +49,7 @@ type topic struct {
 	batch      float64              // messages per entry
 	pending    float64              // entries that wait for the bookies
 	hasWritten bool                 // its pending writes were negligible when they were last read
+	fillsLink  bool                 // it has most of the traffic of a link with a queue
 
 	wait   loadstate.TopicWait
 	queued float64 // the messages behind wait.Write and wait.Delivery
@@ -203,6 +204,12 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 	return s
 }
 
+// outgrowsLink reports whether a segment has grown until its link is full. Its producers are then held back, which its
+// statistics do not show, and a consumer or two can still keep up with what is left.
+func (t *topic) outgrowsLink(rate float64) bool {
+	return t.fillsLink && t.flow.SegmentRate != nil && rate > grown*(*t.flow.SegmentRate)
+}
+
 // measure derives the waits from the latest reading.
 func (t *topic) measure(at int64) {
 	unwritten := t.pending * t.batch
@@ -241,7 +248,7 @@ func (t *topic) measure(at int64) {
 	w.Doubtful = (w.Doubtful || at-t.storageAt <= trendTime) && w.Delivery > 0
 	// Pulsar stops reading from a connection with too many pending writes. Its clients then wait longer than any of those.
 	switch paused := at-t.pausedAt < pauseMemory; {
-	case paused && (w.Write > 0 || t.pending >= pausedWrites):
+	case paused && (w.Write > 0 || t.pending >= pausedWrites), t.outgrowsLink(w.Rate):
 		w.Write, w.Paused = max(w.Write, Noticeable), true
 	case paused && w.Longest == 0:
 		w.Hold = loadstate.HoldPublishLimit

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
@@ -227,5 +228,44 @@ func TestAWaitThatNobodyCouldFollowUpIsStillASign(t *testing.T) {
 	}
 	if !m.Suspected() {
 		t.Error("the broker is no longer suspected")
+	}
+}
+
+// On real brokers, such a segment's producers waited for 20s while one of its consumers kept up.
+func TestSegmentThatOutgrowsItsLinkIsHeldBack(t *testing.T) {
+	const calm, full, rate = 1, 60, 300_000
+	for name, c := range map[string]struct {
+		roundTrip, others float64
+		listed            *float64
+		held              bool
+	}{
+		"a surge":                     {full, 0.1 * rate, new(7000.0), true},
+		"the link has no queue":       {calm, 0.1 * rate, new(7000.0), false},
+		"a backlog is read beside it": {full, 0.1 * rate, new(0.9 * rate), false},
+		"other topics fill the link":  {full, rate, new(7000.0), false},
+		"a topic would show a pause":  {full, 0.1 * rate, nil, false},
+	} {
+		var m delay.Meter
+		for second := range 15 {
+			at, roundTrip := now+1000*int64(second), c.roundTrip
+			if second < 3 {
+				roundTrip = calm
+			}
+			m.Add(delay.Reading{At: at, Probe: &delay.ProbeReading{Took: 5 + roundTrip, Peers: 5}})
+			m.Add(delay.Reading{At: at, Port: &delay.PortReading{RoundTrip: roundTrip}})
+			keepsUp := func(bytesPerSecond float64, listed *float64) counters {
+				bytes := bytesPerSecond * float64(second)
+				return counters{TopicFlow: cluster.TopicFlow{Received: bytes / 1000, Bytes: bytes, SegmentRate: listed},
+					sub: cluster.SubscriptionFlow{Delivered: bytes / 1000}}
+			}
+			m.Add(keepsUp(rate, c.listed).reading("hot", at))
+			m.Add(keepsUp(c.others, nil).reading("other", at))
+			m.Add(delay.Reading{At: at, End: &delay.StepEnd{Check: true}})
+		}
+		snap := &balance.Snapshot{Now: m.Readings().At, Brokers: []balance.Broker{{ID: "b"}}}
+		delay.Judge(snap, map[string]delay.Heard{"b": {Readings: m.Readings(), At: snap.Now}}, delay.Hold)
+		if b := &snap.Brokers[0]; delay.Growing(b) != c.held || delay.BackPressure(b) != c.held {
+			t.Errorf("%s: the delay is %+v with %+v", name, b.Delay, b.Waits)
+		}
 	}
 }
