@@ -13,16 +13,20 @@ import (
 // statistics are newer than the seal, and show its part, has been measured already.
 func (s *step) handOver(source *broker, x loadstate.Handover) {
 	from := s.snap.BundleIndex(x.Bundle)
-	if from < 0 || s.snap.Bundles[from].Owner != source.ID {
+	if from < 0 { // its owner is not compared, because a standby learns of a new one only from statistics
 		return
 	}
 	had := adjustedReading(&s.snap.Bundles[from], s.h).Traffic
 	passed := trafficFrom(had.rates()).Minus(trafficFrom(x.Left))
-	if passed.BytesIn <= notable*had.BytesIn { // the model knows already
+	sent := trafficFrom(x.Traffic)
+	if passed.BytesIn > notable*had.BytesIn { // otherwise its statistics or its neighbor's handover have shown the seal
+		s.setHandedOver(&s.snap.Bundles[from], had.Minus(passed), true)
+		sent, source.h.Shed = cmp.Or(sent, passed), s.Cost(passed).plus(source.h.Shed)
+	}
+	if sent.BytesIn == 0 {
 		return
 	}
-	s.setHandedOver(&s.snap.Bundles[from], had.Minus(passed), true)
-	part := passed.Times(1 / float64(len(x.To)))
+	part := sent.Times(1 / float64(len(x.To)))
 	for _, hash := range x.To {
 		to := cluster.BundleWith(s.snap.Bundles, s.snap.Bundles[from].Namespace, hash)
 		if to < 0 {
@@ -30,13 +34,19 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 		}
 		b := &s.snap.Bundles[to]
 		r := adjustedReading(b, s.h)
+		if r.At == 0 { // an estimate would be the traffic that its owner has just lost
+			r.Traffic = Traffic{}
+		}
 		measured := to != from && r.Quality != loadstate.Sampled && s.now-r.At < x.Age &&
 			r.Traffic.BytesIn >= clearly*part.BytesIn
 		if !measured {
 			s.setHandedOver(b, r.Traffic.Plus(part), s.h.Surges[b.Name].Delayed)
 		}
+		if owner := s.broker(b.Owner); owner != nil {
+			s.passOnCatchUp(part, source, owner)
+		}
 	}
-	source.h.Shed, s.booked = s.Cost(passed).plus(source.h.Shed), nil
+	s.booked = nil
 }
 
 // setHandedOver replaces a bundle's statistics. If they have a sealed segment, they must not count for showing more.

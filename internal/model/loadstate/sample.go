@@ -21,6 +21,9 @@ type Handover struct {
 	Left   [3]float64 `json:"left"` // the traffic that stays in that bundle, as in SampleWindow
 	To     []uint32   `json:"to"`   // the hashes of the successors' names
 	Age    int64      `json:"age"`  // the most ms that can have passed since the seal
+	// Traffic is what the segment last had, if that was measured. One that statistics have never covered would otherwise
+	// pass on what it has inherited, however old that is.
+	Traffic [3]float64 `json:"traffic,omitzero"`
 }
 
 // SampleWindow is the traffic between two readings of a broker's topic counters.

@@ -3,6 +3,7 @@ package brokerwatch
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,8 @@ const (
 	mostFollowed = 256
 	// ownerWait is how long a handover waits for its successors' bundles to get an owner.
 	ownerWait = 3 * period
+	// inflowTime is the least time over which the inflow of a followed segment is measured. It stands in for statistics.
+	inflowTime = 3 * period
 )
 
 // lineage has the segments that are changing. Their successors can be on any broker. It is safe for concurrent use.
@@ -35,6 +38,7 @@ type followedSegment struct {
 	since  time.Time
 	openAt time.Time // when it was last known not to be sealed; zero = never
 	bundle balance.Bundle
+	read   segmentState
 }
 
 // observe takes in the bundles, and forgets the segments that have been followed for longer than their life.
@@ -80,6 +84,16 @@ func (l *lineage) follow(name string, now, openAt time.Time) (ready bool) {
 	}
 	l.place(name, s)
 	return l.segments[name].bundle.Owner != "" || now.Sub(s.since) >= ownerWait
+}
+
+// measure takes in the counters of a followed segment.
+func (l *lineage) measure(name string, counters *cluster.TopicCounters, at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s, ok := l.segments[name]; ok {
+		s.read.measure(counters, at)
+		l.segments[name] = s
+	}
 }
 
 // on returns the followed segments of a broker.
@@ -153,9 +167,12 @@ func (w *watch) handOver(ctx context.Context, read []*topic) {
 		}
 		if len(successors) == 0 {
 			w.lineage.follow(name, now, now)
+			w.measureFollowed(reading, name, own[name].read.at)
 			continue
 		}
-		x, ready := loadstate.Handover{Bundle: own[name].bundle.Name, Age: now.Sub(own[name].openAt).Milliseconds()}, true
+		x := loadstate.Handover{Bundle: own[name].bundle.Name, Age: now.Sub(own[name].openAt).Milliseconds(),
+			Traffic: own[name].read.inflow}
+		ready := true
 		for _, next := range successors {
 			ready = w.lineage.follow(next, now, own[name].openAt) && ready
 			x.To = append(x.To, event.TopicHash(next))
@@ -164,7 +181,7 @@ func (w *watch) handOver(ctx context.Context, read []*topic) {
 			w.unfold()
 			w.lineage.pass(name)
 			w.lineage.correct(w.active)
-			x.Left = windowOf(w.active, nil).Bundles[x.Bundle]
+			x.Left = w.leftIn(x.Bundle)
 			all = append(all, x)
 		}
 	}
@@ -175,11 +192,42 @@ func (w *watch) handOver(ctx context.Context, read []*topic) {
 	}
 }
 
+// measureFollowed reads an active segment, if its last reading is old enough. A failure only prolongs the measurement.
+func (w *watch) measureFollowed(ctx context.Context, name string, last time.Time) {
+	if w.o.Now().Sub(last) < inflowTime {
+		return
+	}
+	counters, err := w.o.Counters.TopicCounters(ctx, w.id, name)
+	if err == nil && counters != nil && !counters.Segment.Sealed {
+		w.lineage.measure(name, counters, w.o.Now())
+	}
+}
+
+// unlisted returns the followed segments of the broker that its list lacks.
+func (w *watch) unlisted() map[string]followedSegment {
+	own := w.lineage.on(w.id)
+	maps.DeleteFunc(own, func(name string, _ followedSegment) bool {
+		return slices.ContainsFunc(w.active, func(t *topic) bool { return t.Topic == name })
+	})
+	return own
+}
+
+// leftIn returns the traffic of a bundle's topics and segments that have not been handed over.
+func (w *watch) leftIn(bundle string) cluster.Rates {
+	left := windowOf(w.active, nil).Bundles[bundle]
+	for _, s := range w.unlisted() {
+		if s.bundle.Name == bundle {
+			for f, rate := range s.read.inflow {
+				left[f] += math.Round(rate) // whole numbers, so that the order of the map does not matter
+			}
+		}
+	}
+	return left
+}
+
 // omitUnlisted removes from a window the bundles whose new segments the list lacks. They would seem to be without them.
 func (w *watch) omitUnlisted(window *loadstate.SampleWindow) {
-	for name, s := range w.lineage.on(w.id) {
-		if !slices.ContainsFunc(w.active, func(t *topic) bool { return t.Topic == name }) {
-			delete(window.Bundles, s.bundle.Name)
-		}
+	for _, s := range w.unlisted() {
+		delete(window.Bundles, s.bundle.Name)
 	}
 }

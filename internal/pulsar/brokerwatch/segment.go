@@ -21,21 +21,22 @@ type segmentState struct {
 
 // readSegment takes in the counters of a topic that is a segment.
 func (t *topic) readSegment(r topicReading) {
-	s, traffic, stored := &t.segment, r.counters.Segment, r.counters.Totals[0]
-	if traffic.Sealed { // its listed traffic has gone on to its successors
-		t.Rates, s.sealed = traffic.Besides, true
-		return
+	if traffic := r.counters.Segment; traffic.Sealed { // its listed traffic has gone on to its successors
+		t.Rates, t.segment.sealed = traffic.Besides, true
+	} else if r.at.Sub(t.segment.at) >= leastInflowTime {
+		t.segment.measure(r.counters, r.at)
 	}
-	elapsed := r.at.Sub(s.at)
-	if elapsed < leastInflowTime {
-		return
-	}
+}
+
+// measure ends a measurement of the inflow, and begins the next.
+func (s *segmentState) measure(counters *cluster.TopicCounters, at time.Time) {
+	stored := counters.Totals[0]
 	if !s.at.IsZero() && stored >= s.stored { // otherwise a ledger was deleted
 		for f := range s.inflow {
-			s.inflow[f] = (stored - s.stored) / elapsed.Seconds() * traffic.PerByte[f]
+			s.inflow[f] = (stored - s.stored) / at.Sub(s.at).Seconds() * counters.Segment.PerByte[f]
 		}
 	}
-	s.at, s.stored = r.at, stored
+	s.at, s.stored = at, stored
 }
 
 // busiestSegment returns the broker's active segment with the most inflow, or nil if none has been measured lately.

@@ -110,6 +110,9 @@ func (r *rig) ActiveTopics(ctx context.Context, broker string) (active []cluster
 
 func (r *rig) TopicCounters(ctx context.Context, broker, name string) (*cluster.TopicCounters, error) {
 	x := r.topics[name]
+	if x == nil {
+		return nil, nil
+	}
 	x.reads++
 	if err := r.request(ctx, broker, 0.0025); err != nil {
 		return nil, err
@@ -126,7 +129,7 @@ func (r *rig) Successors(_ context.Context, segment string) ([]string, error) {
 	if slices.Contains(r.merged, segment) {
 		return nil, nil
 	}
-	if r.topics[segment] == nil {
+	if x := r.topics[segment]; x == nil || x.producers > 0 && x.Topic == "" {
 		return r.merged, nil
 	}
 	return []string{"segment://t/ns/clicks/0000-7fff-1", "segment://t/ns/clicks/8000-ffff-2"}, nil
@@ -392,8 +395,14 @@ func TestSealedSegmentPassesItsTrafficToItsSuccessors(t *testing.T) {
 	}
 }
 
-// The halves are merged again before any broker has listed them.
+// The halves are merged again before any broker has listed them. They pass on the traffic that they were measured to
+// have, or else what they have inherited.
 func TestTrafficFollowsSegmentsThatWereNeverListed(t *testing.T) {
+	t.Run("not measured", func(t *testing.T) { mergesUnlistedHalves(t, 0, 99) })
+	t.Run("their traffic has halved", func(t *testing.T) { mergesUnlistedHalves(t, 0.5, 94.5) })
+}
+
+func mergesUnlistedHalves(t *testing.T, factor, mergedBroker float64) {
 	const parent, merged = "segment://t/ns/clicks/0000-ffff-0", "segment://t/ns/clicks/0000-ffff-3"
 	bundleOf := func(segment string) string {
 		return fmt.Sprintf("t/ns/0x%08x_0x%08x", event.TopicHash(segment), event.TopicHash(segment)+1)
@@ -409,10 +418,17 @@ func TestTrafficFollowsSegmentsThatWereNeverListed(t *testing.T) {
 	}
 	r.run(25, nil)
 	hot.factor, hot.producers = 0, 0
-	r.run(15, nil)
+	halves, _ := r.Successors(t.Context(), parent)
+	for _, name := range halves {
+		if factor > 0 {
+			r.topics[name] = &topic{factor: factor / 2, producers: 1, ActiveTopic: cluster.ActiveTopic{Rates: hot.Rates}}
+			r.of["unlisted"] = append(r.of["unlisted"], r.topics[name])
+		}
+	}
+	r.run(30, nil)
 	r.merged = []string{merged}
 	r.run(15, nil)
-	for broker, want := range []float64{81, 99, 90} {
+	for broker, want := range []float64{81, mergedBroker, 90} {
 		if got := loadmodel.Of(r.leader.snap).Traffic(broker).Bytes() / 1e6; math.Abs(got-want) > 1 {
 			t.Errorf("broker %d has %.0f MB/s, want %.0f", broker, got, want)
 		}

@@ -52,10 +52,11 @@ func (t *trace) steady(at time.Duration) bool {
 }
 
 // changesBundles reports whether a broker gains or loses a bundle so near a time that its owner may be in doubt.
+// It loses a segment when that is sealed.
 func (t *trace) changesBundles(id string, at time.Duration) bool {
 	own := func(f *frame) (names []string) {
 		for _, b := range f.bundles {
-			if b.Owner == id {
+			if sealed := cluster.IsSegment(b.Topics[0]) && b.Demand == 0; b.Owner == id && !sealed {
 				names = append(names, b.Name)
 			}
 		}

@@ -1,5 +1,5 @@
 # A scalable topic with most of the cluster's traffic is split or merged every 30s, for ten minutes.
-# It breaks Truthful/load in about a third of its runs, so TestSchedules cannot state its result. Play it with
+# It breaks Truthful/load in about one run of ten, so TestSchedules cannot state its result. Play it with
 # make simulate SCHEDULE=FILE, also with the manager Extensible.
 seed: 1
 duration: 16m
