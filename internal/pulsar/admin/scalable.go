@@ -183,6 +183,8 @@ type ScalableSubscription struct {
 	Type      string // STREAM while the controller knows that, and otherwise QUEUE
 	Segments  map[int64]struct{}
 	Consumers []struct{ Connected bool }
+	// UncoveredSegmentIDs is nil only for a group of checkpoint consumers, which Pulsar calls a STREAM.
+	UncoveredSegmentIDs []int64
 }
 
 // Connected reports whether it has a consumer now.

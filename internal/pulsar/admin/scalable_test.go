@@ -166,6 +166,9 @@ func TestSplitIsCheckedAgainstTheTopic(t *testing.T) {
 	if got := s.Unsettled(0); err != nil || !slices.Equal(got, []string{"reader-625c0abcda", "stream"}) {
 		t.Errorf("the subscriptions that need retention are %q, %v", got, err)
 	}
+	if err := s.Obstacle(false); err != nil {
+		t.Errorf("with a consumer of each kind: %v", err)
+	}
 	for _, kind := range []string{"STREAM", "QUEUE"} { // a stream that has crashed, and one that has just closed
 		s.Subscriptions["gone"] = admin.ScalableSubscription{Type: kind, Segments: map[int64]struct{}{0: {}}}
 		if !slices.Contains(s.Unsettled(0), "gone") || !slices.Contains(s.On(0), "gone") ||
@@ -173,9 +176,11 @@ func TestSplitIsCheckedAgainstTheTopic(t *testing.T) {
 			t.Errorf("a %s without consumers is not retained and registered for its segment alone", kind)
 		}
 	}
-	s.Subscriptions["later"] = admin.ScalableSubscription{Type: "LATER"}
-	if s.Obstacle(false) == nil || s.Obstacle(true) != nil {
-		t.Errorf("with an unknown type: %v, and for an operator %v", s.Obstacle(false), s.Obstacle(true))
+	for _, kind := range []string{"LATER", "STREAM"} { // an unknown type, and a group of checkpoint consumers
+		s.Subscriptions["later"] = admin.ScalableSubscription{Type: kind}
+		if s.Obstacle(false) == nil || s.Obstacle(true) != nil {
+			t.Errorf("with an untested %s: %v, and for an operator %v", kind, s.Obstacle(false), s.Obstacle(true))
+		}
 	}
 	delete(s.Subscriptions, "later")
 	s.AutoScale.Policy.Enabled = false

@@ -78,6 +78,8 @@ func (s Scaling) Obstacle(ordered bool) error {
 		switch sub := s.Subscriptions[name]; {
 		case sub.Type != "STREAM" && sub.Type != "QUEUE" && !ordered:
 			return fmt.Errorf("subscription %s has the untested type %q, and could skip messages", name, sub.Type)
+		case sub.Type == "STREAM" && sub.UncoveredSegmentIDs == nil && !ordered:
+			return fmt.Errorf("%s is a group of checkpoint consumers, which is untested and could skip messages", name)
 		case sub.Type == "STREAM" && len(sub.Consumers) > 0 && !sub.Connected():
 			// Until its session has expired, Pulsar accepts a registration and then drops it.
 			return fmt.Errorf("the consumers of %s have just left, and it cannot be registered for about a minute", name)
