@@ -10,6 +10,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/topicrank"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/codetext"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
@@ -95,8 +96,13 @@ func (a *api) decisions() {
 
 // subject is logtext.ParseSubject, but takes a topic for its bundle.
 func (a *api) subject(ctx context.Context, what string) (logtext.Filter, error) {
-	if cluster.IsScalable(what) {
-		d, err := a.topic(ctx, &topicQuery{Name: what})
+	topic, _ := event.Topic(what)
+	var d topicrank.Detail
+	var err error
+	if topic != "" && topic != what || cluster.IsScalable(what) { // a name without a domain can be of either kind
+		d, err = a.topic(ctx, &topicQuery{Name: what})
+	}
+	if cluster.IsScalable(what) || cluster.IsScalable(d.Topic.Name) {
 		var active []string
 		for _, p := range d.Partitions {
 			if !p.Sealed {
@@ -109,7 +115,7 @@ func (a *api) subject(ctx context.Context, what string) (logtext.Filter, error) 
 		}
 		what = active[0]
 	}
-	if topic, _ := event.Topic(what); topic == "" {
+	if topic == "" {
 		return logtext.ParseSubject(what)
 	}
 	if cy := a.hub.Last(); cy != nil {
