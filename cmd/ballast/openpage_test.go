@@ -47,7 +47,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// keepCycling ends a cycle now, and then as often as an instance does. After a minute without one, a page says so.
+// keepCycling ends a cycle now, and then every 10s, because a page reports a minute without one.
 func keepCycling(t *testing.T, hub *dashboard.Hub) {
 	end := func(n int64) {
 		hub.Ended(&engine.Cycle{N: n, At: time.Now().UnixMilli(), Mode: engine.Advise, Snapshot: crowd(3, 4)})
