@@ -88,7 +88,11 @@ func scalableTopicsSurviveMaintenance(t *testing.T, c *harness.Cluster) {
 	offline := []string{"offline-stream", "offline-queue"}
 	r := startScalableRig(t, c)
 	fragile := r.create(t, c.CreateNamespace(t, 8), slices.Concat(eachKind, lagging, offline)...)
-	steady := r.create(t, c.CreateNamespace(t, 8), eachKind...)
+	retained, policy := c.CreateNamespace(t, 8), map[string]int{"retentionTimeInMinutes": 60, "retentionSizeInMB": -1}
+	if err := c.Do(t.Context(), http.MethodPost, "/admin/v2/namespaces/"+retained+"/retention", policy); err != nil {
+		t.Fatal(err)
+	}
+	steady := r.create(t, retained, eachKind...)
 	fragile.each(t, "hold", lagging...)
 	fragile.each(t, "close", offline...)
 	fragile.do(t, "send", 30, 8, 64)
@@ -127,8 +131,9 @@ func scalableTopicsSurviveMaintenance(t *testing.T, c *harness.Cluster) {
 	}
 	fragile.each(t, "resume", lagging...)
 	fragile.each(t, "open", offline...)
+	steady.each(t, "open", "offline-checkpoint") // Pulsar shows no trace of it, so it relies on the operator's retention
 	fragile.audit(t, "topic with lagging and offline consumers")
-	steady.audit(t, "topic with prompt consumers")
+	steady.audit(t, "topic with retention")
 }
 
 // moveAway moves a segment to the broker after its owner.
