@@ -21,6 +21,8 @@ var (
 	SplitDidNotHelp = plan.Code{ID: "SEGMENT_SPLIT_DID_NOT_HELP",
 		Template: "{segment} is a part of a segment that Ballast has split, and would still overload any broker: one key " +
 			"may carry its traffic, so Ballast does not split it again; if it has many, run ballast split"}
+	noRoomForHalf = plan.Code{ID: "SEGMENT_HALF_FITS_NOWHERE",
+		Template: "{segment} would overload any broker, and no other has headroom for half of it: add a broker"}
 	splitByHand = plan.Code{ID: "SEGMENT_NEEDS_SPLIT",
 		Template: "{segment} would overload any broker, and ballastSplit is off: run ballast split {segment} --execute"}
 )
@@ -63,10 +65,10 @@ func (e *Engine) splitSegments(p *planning) {
 // segmentDemand estimates what the clients of a segment ask for. While they wait, that is more than they get, by an
 // unknown amount. Clients that catch up get more than they ask for, which the model's demand of their bundle bounds.
 func segmentDemand(s cluster.BusySegment, bundle loadmodel.Traffic, waits bool) loadmodel.Traffic {
-	const withheld, mostError = 1.2, 1.5
+	const mostError = 1.5
 	t := loadmodel.Traffic{BytesIn: s.Rates[0], BytesOut: s.Rates[1], Messages: s.Rates[2]}
 	if waits {
-		t = t.Times(withheld)
+		t = t.Times(loadmodel.Withheld)
 	}
 	return t.Times(min(1, mostError*bundle.BytesIn/max(t.BytesIn, 1)))
 }
@@ -80,8 +82,9 @@ func (e *Engine) splitSegment(p *planning, m *loadmodel.Model, broker string, s 
 		return false
 	}
 	delay := snap.Brokers[source].Delay
+	catchesUp := snap.History != nil && snap.History.Brokers[broker].CatchUp.Until > snap.Now // after a move or a split
 	waits := delay.State == balance.DelayWaiting && delay.Cause.OfBroker() && !delay.Stalled
-	if !waits && !m.Overloaded(source) {
+	if catchesUp || !waits && !m.Overloaded(source) {
 		return false
 	}
 	_, namespace := event.Topic(s.Name)
@@ -102,6 +105,8 @@ func (e *Engine) splitSegment(p *planning, m *loadmodel.Model, broker string, s 
 		p.Plan.Advice = append(p.Plan.Advice, plan.LeftOut{Bundle: name, Broker: broker,
 			Why: SplitDidNotHelp.Because(plan.S("segment", s.Name))})
 	case m.UtilizationWith(snap.BrokerIndex(receivers[0]), demand.Times(0.5)) >= 1:
+		p.Plan.Advice = append(p.Plan.Advice, plan.LeftOut{Bundle: name, Broker: broker,
+			Why: noRoomForHalf.Because(plan.S("segment", s.Name))})
 	case e.o.Split == SplitOff || e.o.Split == "":
 		p.Plan.Advice = append(p.Plan.Advice, plan.LeftOut{Bundle: name, Broker: broker,
 			Why: splitByHand.Because(plan.S("segment", s.Name))})

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
@@ -59,6 +60,23 @@ func TestSegmentWhoseClientsWaitIsJudgedByItsDemand(t *testing.T) {
 	}
 }
 
+func TestSegmentThatHasJustArrivedIsNotSplitForItsCatchUp(t *testing.T) {
+	for until, splits := range map[int64]int{t0.UnixMilli(): 1, t0.UnixMilli() + 20_000: 0} {
+		h := newHotSegment()
+		h.own, h.waits = 130, true
+		looked := h.observed(t0)
+		looked.Look.Snapshot = loadmodel.Reconciled(looked.Look.Snapshot)
+		brokers := looked.Look.Snapshot.History.Brokers
+		source := brokers[loadtest.ID(0)]
+		source.CatchUp.Until = until
+		brokers[loadtest.ID(0)] = source
+		o := engine.Options{Mode: engine.Advise, Manager: stuckStrategy{}, Split: engine.SplitBalance}
+		if cy, _ := engine.Preview(o, looked, engine.State{}); len(cy.Verdict.Run) != splits {
+			t.Errorf("runs %+v, want %d splits", cy.Verdict.Run, splits)
+		}
+	}
+}
+
 func TestSegmentIsSplitOnlyIfNoMoveCanHelp(t *testing.T) {
 	for name, change := range map[string]func(*hotSegment, *engine.Options){
 		"":                       func(*hotSegment, *engine.Options) {},
@@ -73,6 +91,8 @@ func TestSegmentIsSplitOnlyIfNoMoveCanHelp(t *testing.T) {
 		cy, _ := engine.Preview(o, h.observed(t0), engine.State{})
 		switch run := cy.Verdict.Run; {
 		case slices.Contains(codes(cy.Plan.Advice), "SEGMENT_NEEDS_SPLIT") != (o.Split == engine.SplitOff):
+			t.Errorf("%s: advises %v", name, cy.Plan.Advice)
+		case slices.Contains(codes(cy.Plan.Advice), "SEGMENT_HALF_FITS_NOWHERE") != (name == "no broker has headroom"):
 			t.Errorf("%s: advises %v", name, cy.Plan.Advice)
 		case name != "" && len(run) > 0:
 			t.Errorf("%s: runs %+v", name, run)

@@ -17,8 +17,8 @@ type TopicFlow struct {
 	Transactions  bool                        // one is open
 	Holes         float64                     // gaps in the acknowledgments of all its subscriptions
 	Subscriptions map[string]SubscriptionFlow // those with consumers, by name
-	// SegmentRate is set for a segment, which shows no Pauses. It is the bytes/s in its last statistics.
-	SegmentRate *float64 `json:",omitempty"`
+	// SegmentRate is the bytes/s in the last statistics of a segment, which shows no Pauses; 0 = it has had none here.
+	SegmentRate float64 `json:",omitempty"`
 	// Counters are from the same response, so that a traffic sample needs no second request; nil = it had none.
 	Counters *TopicCounters `json:"-"`
 }

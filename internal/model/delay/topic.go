@@ -207,7 +207,7 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 // outgrowsLink reports whether a segment has grown until its link is full. Its producers are then held back, which its
 // statistics do not show, and a consumer or two can still keep up with what is left.
 func (t *topic) outgrowsLink(rate float64) bool {
-	return t.fillsLink && t.flow.SegmentRate != nil && rate > grown*(*t.flow.SegmentRate)
+	return t.fillsLink && t.flow.SegmentRate > 0 && rate > grown*t.flow.SegmentRate
 }
 
 // measure derives the waits from the latest reading.

@@ -235,15 +235,14 @@ func TestAWaitThatNobodyCouldFollowUpIsStillASign(t *testing.T) {
 func TestSegmentThatOutgrowsItsLinkIsHeldBack(t *testing.T) {
 	const calm, full, rate = 1, 60, 300_000
 	for name, c := range map[string]struct {
-		roundTrip, others float64
-		listed            *float64
-		held              bool
+		roundTrip, others, listed float64
+		held                      bool
 	}{
-		"a surge":                     {full, 0.1 * rate, new(7000.0), true},
-		"the link has no queue":       {calm, 0.1 * rate, new(7000.0), false},
-		"a backlog is read beside it": {full, 0.1 * rate, new(0.9 * rate), false},
-		"other topics fill the link":  {full, rate, new(7000.0), false},
-		"a topic would show a pause":  {full, 0.1 * rate, nil, false},
+		"a surge":                     {full, 0.1 * rate, 7000, true},
+		"the link has no queue":       {calm, 0.1 * rate, 7000, false},
+		"a backlog is read beside it": {full, 0.1 * rate, 0.9 * rate, false},
+		"other topics fill the link":  {full, rate, 7000, false},
+		"it has no statistics yet":    {full, 0.1 * rate, 0, false},
 	} {
 		var m delay.Meter
 		for second := range 15 {
@@ -253,13 +252,13 @@ func TestSegmentThatOutgrowsItsLinkIsHeldBack(t *testing.T) {
 			}
 			m.Add(delay.Reading{At: at, Probe: &delay.ProbeReading{Took: 5 + roundTrip, Peers: 5}})
 			m.Add(delay.Reading{At: at, Port: &delay.PortReading{RoundTrip: roundTrip}})
-			keepsUp := func(bytesPerSecond float64, listed *float64) counters {
+			keepsUp := func(bytesPerSecond, listed float64) counters {
 				bytes := bytesPerSecond * float64(second)
 				return counters{TopicFlow: cluster.TopicFlow{Received: bytes / 1000, Bytes: bytes, SegmentRate: listed},
 					sub: cluster.SubscriptionFlow{Delivered: bytes / 1000}}
 			}
 			m.Add(keepsUp(rate, c.listed).reading("hot", at))
-			m.Add(keepsUp(c.others, nil).reading("other", at))
+			m.Add(keepsUp(c.others, 0).reading("other", at))
 			m.Add(delay.Reading{At: at, End: &delay.StepEnd{Check: true}})
 		}
 		snap := &balance.Snapshot{Now: m.Readings().At, Brokers: []balance.Broker{{ID: "b"}}}

@@ -2,11 +2,26 @@ package loadmodel
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
+
+// Withheld is the demand of a segment whose clients wait, as a multiple of what they get. The true one is unknown.
+const Withheld = 1.2
+
+// takeHandovers applies those of a broker's sample. An adopted history can have them already.
+func (s *step) takeHandovers(b *broker) {
+	if len(b.Sample.Handovers) == 0 || b.Sample.At == b.h.HandedAt {
+		return
+	}
+	b.h.HandedAt = b.Sample.At
+	for _, x := range b.Sample.Handovers {
+		s.handOver(b, x)
+	}
+}
 
 // handOver moves the traffic of a broker's sealed segment to its successors in equal parts, until statistics cover
 // that. Brokers renew theirs at different times, so it would otherwise count twice or not at all. A successor whose
@@ -16,9 +31,17 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 	if from < 0 { // its owner is not compared, because a standby learns of a new one only from statistics
 		return
 	}
+	waited := s.h.Surges[x.Bundle].AtLeast
 	had := adjustedReading(&s.snap.Bundles[from], s.h).Traffic
 	passed := trafficFrom(had.rates()).Minus(trafficFrom(x.Left))
+	var successors []int
+	for _, hash := range x.To {
+		successors = append(successors, cluster.BundleWith(s.snap.Bundles, s.snap.Bundles[from].Namespace, hash))
+	}
 	sent := trafficFrom(x.Traffic)
+	if slices.Contains(successors, from) { // what the bundle has had can include a part that its neighbor has passed on
+		sent = Traffic{}
+	}
 	if passed.BytesIn > notable*had.BytesIn { // otherwise its statistics or its neighbor's handover have shown the seal
 		s.setHandedOver(&s.snap.Bundles[from], had.Minus(passed), true)
 		sent, source.h.Shed = cmp.Or(sent, passed), s.Cost(passed).plus(source.h.Shed)
@@ -26,9 +49,11 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 	if sent.BytesIn == 0 {
 		return
 	}
+	if waited {
+		sent = sent.Times(Withheld)
+	}
 	part := sent.Times(1 / float64(len(x.To)))
-	for _, hash := range x.To {
-		to := cluster.BundleWith(s.snap.Bundles, s.snap.Bundles[from].Namespace, hash)
+	for _, to := range successors {
 		if to < 0 {
 			continue
 		}
@@ -43,7 +68,7 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 			s.setHandedOver(b, r.Traffic.Plus(part), s.h.Surges[b.Name].Delayed)
 		}
 		if owner := s.broker(b.Owner); owner != nil {
-			s.passOnCatchUp(part, source, owner)
+			s.passOnCatchUp(Traffic{}, source, owner) // for a fixed time, because it is unknown which half has the backlog
 		}
 	}
 	s.booked = nil

@@ -99,9 +99,7 @@ func (s *step) followSamples() {
 	for _, b := range s.brokers {
 		if b.Sample != nil && b.SampleHeard > b.h.SampledAt && b.latest.ok {
 			b.h.SampledAt = b.SampleHeard
-			for _, x := range b.Sample.Handovers {
-				s.handOver(b, x)
-			}
+			s.takeHandovers(b)
 			s.applySample(b)
 		}
 	}

@@ -111,6 +111,7 @@ type BrokerHistory struct {
 	Throttled bool `json:"throttled,omitempty"`
 
 	SampledAt int64 `json:"sampledAt,omitempty"` // when its last TrafficSample was heard
+	HandedAt  int64 `json:"handedAt,omitempty"`  // the At of the last one with Handovers
 	// Capped is set if that sample ended at the broker's capacity, and no bundle has moved since.
 	Capped bool `json:"capped,omitempty"`
 

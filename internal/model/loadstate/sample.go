@@ -15,7 +15,8 @@ type TrafficSample struct {
 	Handovers []Handover `json:"handovers,omitempty"`
 }
 
-// Handover says that a split or a merge has sealed a segment, whose traffic has gone on to its successors.
+// Handover says that a split or a merge has sealed a segment, whose traffic has gone on to its successors. One
+// can follow from a half to the other, if that has turned out to have most of the traffic.
 type Handover struct {
 	Bundle string     `json:"bundle"`
 	Left   [3]float64 `json:"left"` // the traffic that stays in that bundle, as in SampleWindow

@@ -28,7 +28,8 @@ var (
 			"{topic}; a split at {boundary} separates that topic from load for {destination}, leaving {after:%}"}
 	MovePart = plan.Code{ID: "SPLIT_PART_MOVES", Template: "{parent} was split so that this part can relieve {broker}"}
 	HotTopic = plan.Code{ID: "SPLIT_HOT_TOPIC",
-		Template: "one topic carries {part:%} of the bundle's traffic, and no split can divide a topic; partition the topic"}
+		Template: "one topic carries {part:%} of the bundle's traffic, and no split can divide a topic; partition the " +
+			"topic, or split its segment if it is scalable"}
 	AtLimit = plan.Code{ID: "SPLIT_BUNDLE_LIMIT",
 		Template: "{namespace} has reached loadBalancerNamespaceMaximumBundles ({limit})"}
 	SmallGain = plan.Code{ID: "SPLIT_GAIN_TOO_SMALL",

@@ -60,7 +60,7 @@ func (s *topicStatistics) segmentCounters() *cluster.TopicCounters {
 // is called ready: its lag is blamed on the broker only while that has a full link.
 func (s *topicStatistics) segmentFlow() *cluster.TopicFlow {
 	flow := &cluster.TopicFlow{Received: float64(s.StorageSize) / nominalMessage, Bytes: float64(s.StorageSize),
-		Counters: s.segmentCounters(), Producers: len(s.Publishers), SegmentRate: new(s.ByteRateIn),
+		Counters: s.segmentCounters(), Producers: len(s.Publishers), SegmentRate: s.ByteRateIn,
 		Subscriptions: map[string]cluster.SubscriptionFlow{}}
 	for name, sub := range s.Subscriptions {
 		if backlog := float64(max(0, sub.BacklogSize)) / nominalMessage; len(sub.Consumers) > 0 {

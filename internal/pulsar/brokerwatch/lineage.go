@@ -1,16 +1,13 @@
 package brokerwatch
 
 import (
-	"context"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -39,6 +36,8 @@ type followedSegment struct {
 	openAt time.Time // when it was last known not to be sealed; zero = never
 	bundle balance.Bundle
 	read   segmentState
+	// sibling is the other half of its split, until both have been measured.
+	sibling string
 }
 
 // observe takes in the bundles, and forgets the segments that have been followed for longer than their life.
@@ -96,6 +95,35 @@ func (l *lineage) measure(name string, counters *cluster.TopicCounters, at time.
 	}
 }
 
+// pair notes the successors of a segment, if they are its two halves.
+func (l *lineage) pair(successors []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, name := range successors {
+		if s, ok := l.segments[name]; ok && len(successors) == 2 {
+			s.sibling = successors[1-i]
+			l.segments[name] = s
+		}
+	}
+}
+
+// busierSibling returns the other half of a segment's split, if that has most of their traffic. It does so only once.
+func (l *lineage) busierSibling(name string) string {
+	const lopsided = 2 // a smaller difference can be a catch-up
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.segments[name]
+	sibling, other := s.sibling, l.segments[s.sibling]
+	if !s.read.measured || !other.read.measured {
+		return ""
+	}
+	s.sibling = ""
+	if l.segments[name] = s; other.read.inflow[0] <= lopsided*s.read.inflow[0] {
+		return ""
+	}
+	return sibling
+}
+
 // on returns the followed segments of a broker.
 func (l *lineage) on(broker string) map[string]followedSegment {
 	l.mu.Lock()
@@ -105,12 +133,16 @@ func (l *lineage) on(broker string) map[string]followedSegment {
 	return own
 }
 
-// pass notes that a segment has been handed over.
-func (l *lineage) pass(name string) {
+// pass notes that a segment is handed over. It reports false if its previous owner's watch has just done that.
+func (l *lineage) pass(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if slices.Contains(l.passed, name) {
+		return false
+	}
 	delete(l.segments, name)
 	l.passed = append(l.passed[max(0, len(l.passed)-mostFollowed):], name)
+	return true
 }
 
 // correct removes the listed traffic of the segments that have been handed over since their statistics began.
@@ -138,96 +170,4 @@ func (p *Watcher) Unreported() (bundles []string) {
 		}
 	}
 	return bundles
-}
-
-// handOver publishes the successors of the broker's sealed segments: those among some topics that were read, and those
-// that are followed by name. That ends the sample, whose windows have their traffic.
-func (w *watch) handOver(ctx context.Context, read []*topic) {
-	layouts, ok := w.o.Counters.(cluster.Lineage)
-	if !ok || w.o.Once || w.samples == nil {
-		return
-	}
-	now := w.o.Now()
-	for _, t := range read {
-		if t.segment.sealed {
-			w.lineage.follow(t.Topic, now, t.segment.at)
-		}
-	}
-	var all []loadstate.Handover
-	own := w.lineage.on(w.id)
-	if len(own) == 0 {
-		return
-	}
-	reading, cancel := context.WithTimeout(cluster.WithClass(ctx, cluster.ClassMeasurement), period)
-	defer cancel()
-	for _, name := range slices.Sorted(maps.Keys(own)) {
-		successors, err := layouts.Successors(reading, name)
-		if err != nil { // the next step asks again
-			continue
-		}
-		if len(successors) == 0 {
-			w.lineage.follow(name, now, now)
-			w.measureFollowed(reading, name, own[name].read.at)
-			continue
-		}
-		x := loadstate.Handover{Bundle: own[name].bundle.Name, Age: now.Sub(own[name].openAt).Milliseconds(),
-			Traffic: own[name].read.inflow}
-		ready := true
-		for _, next := range successors {
-			ready = w.lineage.follow(next, now, own[name].openAt) && ready
-			x.To = append(x.To, event.TopicHash(next))
-		}
-		if ready {
-			w.unfold()
-			w.lineage.pass(name)
-			w.lineage.correct(w.active)
-			x.Left = w.leftIn(x.Bundle)
-			all = append(all, x)
-		}
-	}
-	if len(all) > 0 {
-		w.sampling = nil
-		w.samples.Publish(ctx, w.id, &loadstate.TrafficSample{Version: loadstate.TrafficSampleVersion,
-			At: w.o.Now().UnixMilli(), Handovers: all})
-	}
-}
-
-// measureFollowed reads an active segment, if its last reading is old enough. A failure only prolongs the measurement.
-func (w *watch) measureFollowed(ctx context.Context, name string, last time.Time) {
-	if w.o.Now().Sub(last) < inflowTime {
-		return
-	}
-	counters, err := w.o.Counters.TopicCounters(ctx, w.id, name)
-	if err == nil && counters != nil && !counters.Segment.Sealed {
-		w.lineage.measure(name, counters, w.o.Now())
-	}
-}
-
-// unlisted returns the followed segments of the broker that its list lacks.
-func (w *watch) unlisted() map[string]followedSegment {
-	own := w.lineage.on(w.id)
-	maps.DeleteFunc(own, func(name string, _ followedSegment) bool {
-		return slices.ContainsFunc(w.active, func(t *topic) bool { return t.Topic == name })
-	})
-	return own
-}
-
-// leftIn returns the traffic of a bundle's topics and segments that have not been handed over.
-func (w *watch) leftIn(bundle string) cluster.Rates {
-	left := windowOf(w.active, nil).Bundles[bundle]
-	for _, s := range w.unlisted() {
-		if s.bundle.Name == bundle {
-			for f, rate := range s.read.inflow {
-				left[f] += math.Round(rate) // whole numbers, so that the order of the map does not matter
-			}
-		}
-	}
-	return left
-}
-
-// omitUnlisted removes from a window the bundles whose new segments the list lacks. They would seem to be without them.
-func (w *watch) omitUnlisted(window *loadstate.SampleWindow) {
-	for _, s := range w.unlisted() {
-		delete(window.Bundles, s.bundle.Name)
-	}
 }

@@ -16,7 +16,8 @@ type segmentState struct {
 	at     time.Time // of the last reading that ended a measurement; it was not sealed then
 	stored float64   // bytes by then
 	// inflow is what its producers have sent since the reading before, and what its consumers need to keep up with that.
-	inflow cluster.Rates
+	inflow   cluster.Rates
+	measured bool // inflow is
 }
 
 // readSegment takes in the counters of a topic that is a segment.
@@ -35,6 +36,7 @@ func (s *segmentState) measure(counters *cluster.TopicCounters, at time.Time) {
 		for f := range s.inflow {
 			s.inflow[f] = (stored - s.stored) / at.Sub(s.at).Seconds() * counters.Segment.PerByte[f]
 		}
+		s.measured = true
 	}
 	s.at, s.stored = at, stored
 }

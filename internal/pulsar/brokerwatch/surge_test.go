@@ -435,6 +435,38 @@ func mergesUnlistedHalves(t *testing.T, factor, mergedBroker float64) {
 	}
 }
 
+// One key has all the traffic, which no statistics show yet.
+func TestLopsidedHalvesAreMeasured(t *testing.T) {
+	const parent = "segment://t/ns/clicks/0000-ffff-0"
+	r := newRig(3, 1)
+	hot := r.first()[0]
+	hot.Topic, r.topics[parent] = parent, hot
+	halves, _ := r.Successors(t.Context(), parent)
+	for i, name := range []string{parent, halves[0], halves[1]} {
+		b := &r.Bundles[10*i]
+		b.Name = fmt.Sprintf("t/ns/0x%08x_0x%08x", event.TopicHash(name), event.TopicHash(name)+1)
+		r.of[b.Owner][0].Bundle = b.Name
+	}
+	r.run(60, nil)
+	for i := range r.Bundles {
+		r.Bundles[i].MeasuredAt = r.Now
+	}
+	r.run(25, nil)
+	hot.factor, hot.producers = 0, 0
+	for i, name := range halves {
+		r.topics[name] = &topic{factor: float64(i), producers: 1, ActiveTopic: cluster.ActiveTopic{Rates: hot.Rates}}
+		r.of["unlisted"] = append(r.of["unlisted"], r.topics[name])
+	}
+	for _, want := range [][]float64{{81, 94.5, 94.5}, {81, 90, 99}, {81, 90, 99}} {
+		r.run(20, nil)
+		for broker := range want {
+			if got := loadmodel.Of(r.leader.snap).Traffic(broker).Bytes() / 1e6; math.Abs(got-want[broker]) > 1 {
+				t.Errorf("broker %d has %.1f MB/s, want %v", broker, got, want)
+			}
+		}
+	}
+}
+
 func TestCPUReadingsReachEveryProcess(t *testing.T) {
 	r := newRig(3, 2)
 	r.run(600, nil)
