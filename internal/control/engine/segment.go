@@ -8,7 +8,9 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -81,9 +83,9 @@ func (e *Engine) splitSegment(p *planning, m *loadmodel.Model, broker string, s 
 	if source < 0 {
 		return false
 	}
-	delay := snap.Brokers[source].Delay
+	b := &snap.Brokers[source]
 	catchesUp := snap.History != nil && snap.History.Brokers[broker].CatchUp.Until > snap.Now // after a move or a split
-	waits := delay.State == balance.DelayWaiting && delay.Cause.OfBroker() && !delay.Stalled
+	waits := delay.Growing(b) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled
 	if catchesUp || !waits && !m.Overloaded(source) {
 		return false
 	}
@@ -135,6 +137,16 @@ func (p *planning) sparesReceivers(source string) {
 	p.Plan.Decisions = slices.DeleteFunc(slices.Clone(p.Plan.Decisions), func(d plan.Decision) bool {
 		return relieves(d) || slices.Contains(groups, d.Group)
 	})
+}
+
+// restHalves starts the cooldown of the halves that a split has put on other brokers. A move would interrupt their
+// catch-up, on the strength of a guess at their traffic.
+func (s *State) restHalves(o *Outcome, at int64) {
+	for _, half := range o.Parts {
+		if o.Decision.SplitsSegment() && half.Owner != "" && half.Owner != o.Decision.Source {
+			s.Guard = guard.Placed(s.Guard, half.Bundle, at)
+		}
+	}
 }
 
 // split reports whether the treatment of a topic was the split of a segment.

@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
@@ -57,6 +58,36 @@ func TestSegmentWhoseClientsWaitIsJudgedByItsDemand(t *testing.T) {
 		if cy, _ := engine.Preview(o, h.observed(t0), engine.State{}); len(cy.Verdict.Run) != c.splits {
 			t.Errorf("%s: runs %+v, want %d splits", name, cy.Verdict.Run, c.splits)
 		}
+	}
+}
+
+// The queues that a broker shows can get shorter while those of its paused producers grow.
+func TestSegmentUnderBackPressureIsSplit(t *testing.T) {
+	for paused, splits := range map[bool]int{true: 1, false: 0} {
+		h := newHotSegment()
+		h.own, h.segment.Rates = 160, segmentRates(160)
+		looked := h.observed(t0)
+		source := &looked.Look.Snapshot.Brokers[0]
+		source.Delay = balance.Delay{State: balance.DelayCatchingUp, Cause: loadstate.CauseLink,
+			Evidence: loadstate.EvidenceQueue, Wait: 500}
+		source.Waits = []loadstate.TopicWait{{Topic: wholeSegment, Write: 500, Paused: paused}}
+		o := engine.Options{Mode: engine.Advise, Manager: stuckStrategy{}, Split: engine.SplitBalance}
+		if cy, _ := engine.Preview(o, looked, engine.State{}); len(cy.Verdict.Run) != splits {
+			t.Errorf("paused %v: runs %+v, want %d splits", paused, cy.Verdict.Run, splits)
+		}
+	}
+}
+
+func TestHalvesRestLikeMovedBundles(t *testing.T) {
+	h := newHotSegment()
+	e := engine.New(engine.Options{Mode: engine.Govern, Manager: stuckStrategy{}, Split: engine.SplitBalance,
+		Limits: guard.Limits{BundleCoolDown: 600_000}})
+	half := h.observed(t0).Look.Snapshot.Bundles[1]
+	split := e.Step(t0, h.observed(t0)).Begin[0]
+	e.Step(t0, engine.Ended{Key: split.Key, Outcome: engine.Outcome{Decision: split.Decision, Result: engine.Done,
+		Parts: []engine.Part{{Bundle: half.Name, Owner: half.Owner}}}})
+	if at := e.State().Guard.Moved[half.Name]; at != t0.UnixMilli() {
+		t.Errorf("the cooldown of %s began at %d, want the time of the split", half.Name, at)
 	}
 }
 

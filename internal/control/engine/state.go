@@ -221,6 +221,7 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 		return
 	default:
 	}
+	s.restHalves(r.Outcome, r.At)
 	if d.Topic != "" { // nothing has moved, and a stuck topic's failure is not its broker's
 		return
 	}

@@ -151,6 +151,12 @@ func Learn(st State, o Outcome, lim Limits) State {
 	return st
 }
 
+// Placed returns the state after a bundle has got new clients at a time in Unix ms. It rests as after a move.
+func Placed(st State, bundle string, at int64) State {
+	st.Moved = with(st.Moved, bundle, at)
+	return st
+}
+
 // fresh returns a copy of m, never nil, with only the times later than after.
 func fresh(m map[string]int64, after int64) map[string]int64 {
 	out := maps.Clone(m)
