@@ -214,8 +214,11 @@ func (f *harmFinder) protect(ctx context.Context, d plan.Decision, readers map[s
 			AtShutdown: d.Waives(plan.AtShutdown), Split: d.SplitsSegment()})
 	}
 	limit, protect := checkLimit+min(time.Duration(len(topics))*time.Second, workLimit), f.Readers.Protect
-	if d.Waives(plan.Terminating) {
+	switch {
+	case d.Waives(plan.Terminating):
 		limit = effectsLimit
+	case d.SplitsSegment(): // nothing else can relieve its broker
+		limit = checkLimit + workLimit
 	}
 	if dryRun {
 		protect = f.Readers.Check

@@ -18,8 +18,9 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
-// storeTimeout limits one read or write of the records.
-const storeTimeout = 10 * time.Second
+// Reads and writes of the records are limited. Their topic can be on the broker whose full link is to be relieved, and
+// a write that fails there delays the relief for longer than a slow one does.
+const readTimeout, writeTimeout = 10 * time.Second, 30 * time.Second
 
 // store keeps the records on topics.TemporaryPolicies, under the key "CLUSTER POLICY SCOPE".
 type store struct {
@@ -67,7 +68,7 @@ func (s *store) refresh(ctx context.Context, maxAge time.Duration) error {
 	if s.readWithin(maxAge) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if err := s.access.Acquire(ctx, math.MaxInt64); err != nil {
 		return fmt.Errorf("read %s: %w", topics.TemporaryPolicies, err)
@@ -129,7 +130,7 @@ func Decode(payload []byte) (r Record, err error) {
 
 // put stores a record, or deletes one without holds.
 func (s *store) put(ctx context.Context, r Record) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if err := s.write(ctx, r); err != nil {
 		return fmt.Errorf("write %s: %w", topics.TemporaryPolicies, err)
@@ -160,7 +161,7 @@ func (s *store) write(ctx context.Context, r Record) error {
 			return err
 		}
 	}
-	pub, err := s.log.Publisher(ctx, topics.TemporaryPolicies, topics.PublishOptions{})
+	pub, err := s.log.Publisher(ctx, topics.TemporaryPolicies, topics.PublishOptions{SendTimeout: writeTimeout})
 	if err != nil {
 		return err
 	}
