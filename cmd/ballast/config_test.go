@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ballast-lb/ballast/balance/settings"
 )
 
 func TestStrictConfigFailsOnErrorsOnly(t *testing.T) {
@@ -26,6 +28,16 @@ func TestStrictConfigFailsOnErrorsOnly(t *testing.T) {
 		}
 		if _, _, code := ballast(t, nil, append(args, "--strict")...); code != want.code {
 			t.Errorf("%q: exit code %d with --strict, want %d", text, code, want.code)
+		}
+	}
+}
+
+func TestPulsar5sDefaultsAreNoChanges(t *testing.T) {
+	key, _ := settings.Lookup("loadBalancerDistributeBundlesEvenlyEnabled")
+	values := []settings.Value{{Key: key, Text: "false", Origin: settings.OriginCluster}}
+	for version, want := range map[string]int{"4.2.4": 1, "5.0.1": 0} {
+		if changed := given(values, version); len(changed) != want {
+			t.Errorf("on %s, the changes are %v, want %d", version, changed, want)
 		}
 	}
 }
