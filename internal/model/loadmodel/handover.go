@@ -43,12 +43,13 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 		sent = Traffic{}
 	}
 	if passed.BytesIn > notable*had.BytesIn { // otherwise its statistics or its neighbor's handover have shown the seal
-		s.setHandedOver(&s.snap.Bundles[from], had.Minus(passed), true)
-		sent, source.h.Shed = cmp.Or(sent, passed), s.Cost(passed).plus(source.h.Shed)
+		sent = cmp.Or(sent, passed)
 	}
 	if sent.BytesIn == 0 {
 		return
 	}
+	s.setHandedOver(&s.snap.Bundles[from], had.Minus(passed))
+	source.h.Shed = s.Cost(passed).plus(source.h.Shed)
 	if waited {
 		sent = sent.Times(Withheld)
 	}
@@ -65,7 +66,7 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 		measured := to != from && r.Quality != loadstate.Sampled && s.now-r.At < x.Age &&
 			r.Traffic.BytesIn >= clearly*part.BytesIn
 		if !measured {
-			s.setHandedOver(b, r.Traffic.Plus(part), s.h.Surges[b.Name].Delayed)
+			s.setHandedOver(b, r.Traffic.Plus(part))
 		}
 		if owner := s.broker(b.Owner); owner != nil {
 			s.passOnCatchUp(Traffic{}, source, owner) // for a fixed time, because it is unknown which half has the backlog
@@ -74,9 +75,10 @@ func (s *step) handOver(source *broker, x loadstate.Handover) {
 	s.booked = nil
 }
 
-// setHandedOver replaces a bundle's statistics. If they have a sealed segment, they must not count for showing more.
-func (s *step) setHandedOver(b *balance.Bundle, t Traffic, hasSealed bool) {
-	s.h.Surges[b.Name] = loadstate.Surge{Traffic: t.rates(), Since: s.now, At: s.now, Delayed: hasSealed}
+// setHandedOver replaces a bundle's statistics. The next ones must not count for showing more: they have the last
+// deliveries of a sealed segment, or only the first seconds of a new one, in which its consumers catch up.
+func (s *step) setHandedOver(b *balance.Bundle, t Traffic) {
+	s.h.Surges[b.Name] = loadstate.Surge{Traffic: t.rates(), Since: s.now, At: s.now, Delayed: true}
 	if owner := s.broker(b.Owner); owner != nil {
 		owner.h.MovedAt, owner.h.SettlingSince = s.now, cmp.Or(owner.h.SettlingSince, s.now)
 	}

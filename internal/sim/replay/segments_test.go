@@ -1,13 +1,16 @@
 package replay
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"testing"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
-// The recording is from TestHotSegmentIsDivided/Extensible-Ballast on Pulsar 5.0.1. Each of its four splits was planned
+// The recording is from TestHotSegmentIsDivided/Modular-Ballast on Pulsar 5.0.1. Each of its four splits was planned
 // for the busiest segment of its broker, and put the halves on the two other brokers.
 func TestRecordingKeepsSegmentsAndTheirSplits(t *testing.T) {
 	steps, inputs := open(t, "testdata/hot-segments").Steps(), new(inputStream)
@@ -41,5 +44,44 @@ func TestRecordingKeepsSegmentsAndTheirSplits(t *testing.T) {
 	}
 	if splits != 4 {
 		t.Errorf("%d splits, want 4", splits)
+	}
+}
+
+// The recording is from TestScalableTopicsSurviveMaintenance/Extensible on Pulsar 5.0.1. Its brokers renew their
+// statistics four seconds after each merge, which is the worst time. The limit is what the model achieves.
+func TestShownTrafficOfRecordedSplitsAndMerges(t *testing.T) {
+	const truth, first, last, every, mostWrong = 800e3, 125_000, 728_000, 4500, 24
+	steps, inputs := open(t, "testdata/reshaped-segments").Steps(), new(inputStream)
+	defer steps.Close()
+	var tracker loadmodel.Tracker
+	var began, read int64
+	var readings, wrong int
+	for steps.Next() {
+		if steps.Step() == nil {
+			inputs = new(inputStream)
+			continue
+		}
+		event, _, err := inputs.decode(steps.Step().Event, steps.Step().Input)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if snapshotOf(event) == nil {
+			continue
+		}
+		snap := *snapshotOf(event).Index()
+		snap.History, began = nil, cmp.Or(began, snap.Now)
+		if tracker.Observe(&snap); snap.Now-began < first || snap.Now-began > last || snap.Now-read < every {
+			continue
+		}
+		m, shown := loadmodel.Of(&snap), 0.0
+		for broker := range snap.Brokers {
+			shown += m.Traffic(broker).Bytes()
+		}
+		if read, readings = snap.Now, readings+1; math.Abs(shown/truth-1) > 0.1 {
+			wrong++
+		}
+	}
+	if readings != 117 || wrong > mostWrong {
+		t.Errorf("%d of %d readings are over 10%% off, want at most %d of 117", wrong, readings, mostWrong)
 	}
 }
